@@ -11,7 +11,7 @@ from bench.workloads import Workload
 from raftfast._util.wording import counted
 from raftfast.output.reports.benchmark_table import BenchmarkRow
 from raftfast.readers.run_summary import RunSummary
-from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunChange, change_of
+from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunChange, judge_change
 
 RUNS_MAX = 12
 SUSPICIOUS = 0.1
@@ -45,7 +45,7 @@ class Gate:
 
     def _change(self, name: str, tolerance: float) -> RunChange | None:
         old, new = _runs(self.old, name), _runs(self.new, name)
-        return change_of(old, new, "min", tolerance) if old and new else None
+        return judge_change(old, new, "min", tolerance) if old and new else None
 
     def _is_suspect(self, name: str) -> bool:
         change = self._change(name, SUSPICIOUS)

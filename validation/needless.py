@@ -20,7 +20,7 @@ from collections.abc import Iterator
 import raftfast
 from raftfast import Scenario
 from raftfast._util.units import DAY_MS
-from raftfast.runs.long_run.stalls import MONTH_MS, of_scenario
+from raftfast.runs.long_run.stalls import MONTH_MS, scenario_stall_rates
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import preset
 
@@ -68,7 +68,9 @@ def cluster(name: str, members: int, do: str) -> Scenario:
 
 def compare(scenario: Scenario, elections: int) -> tuple[float, float, float]:
     """Return the predicted elections a month, their relative error, and its standard error."""
-    estimate = LongTrials(scenario, of_scenario(scenario), crashes_per_month=0).expectation()
+    estimate = LongTrials(
+        scenario, scenario_stall_rates(scenario), crashes_per_month=0
+    ).expectation()
     expected = estimate.needless_per_month
     try:
         result = raftfast.run(scenario, TRIALS)

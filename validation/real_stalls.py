@@ -31,7 +31,7 @@ from real_etcd import SERVERS, Cluster, Server
 import raftfast
 from raftfast._util.units import DAY_MS, MONTH_DAYS
 from raftfast.harness.processes import ProcessGroups
-from raftfast.runs.long_run.stalls import of_scenario
+from raftfast.runs.long_run.stalls import scenario_stall_rates
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.tuning.clusters.cluster_data import ClusterData
 from raftfast.tuning.clusters.cluster_files import read_cluster
@@ -110,7 +110,7 @@ def scenario(
 def predict(steady: raftfast.Scenario, seconds: float) -> tuple[float, int, int]:
     """Return how many elections `raftfast tune` expects, and the 99 % interval of the number."""
     days = 1000 * seconds / DAY_MS
-    per_month = LongTrials(steady, of_scenario(steady), 0).expectation().needless_per_month
+    per_month = LongTrials(steady, scenario_stall_rates(steady), 0).expectation().needless_per_month
     expected = per_month / MONTH_DAYS * days
     changes = raftfast.run(steady, trials=1000).samples["leader_changes"]
     low, high = np.quantile(changes, (0.005, 0.995))

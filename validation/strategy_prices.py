@@ -13,7 +13,7 @@ from collections.abc import Collection
 
 from raftfast import Scenario
 from raftfast.runs.long_run.precision import ROUGH
-from raftfast.runs.long_run.stalls import of_scenario, with_stalls
+from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import strategy_catalog
 
@@ -35,7 +35,7 @@ def trade_off(scenario: Scenario) -> tuple[float, float]:
     stalling = with_stalls(scenario, STALLS)
     # A detector needs every heartbeat, so a full sample would take many minutes.
     size = CRASHES if scenario.timeouts.detector == "none" else ROUGH
-    estimate = LongTrials(stalling, of_scenario(stalling)).expectation(size)
+    estimate = LongTrials(stalling, scenario_stall_rates(stalling)).expectation(size)
     return estimate.failover_ms, estimate.needless_per_month
 
 

@@ -58,7 +58,7 @@ class Origin(NamedTuple):
         return value
 
 
-def refuse_given(problem: str, **arguments: object) -> None:
+def reject_arguments(problem: str, **arguments: object) -> None:
     """Raise InputError for the first of these arguments that has a value."""
     for name, value in arguments.items():
         if value not in (None, (), []):

@@ -13,7 +13,7 @@ from ..comparisons.benchmark_origins import mixture, origin_caveats
 from ..comparisons.benchmark_runs import failure_rate, noise_caveats
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, InputError, Notice
-from ..scenarios.corrections import corrected_rules
+from ..scenarios.corrections import behaviour_corrections
 from ..statistics import benchmark_runs
 from . import power
 from .baseline import Baseline, save
@@ -92,7 +92,7 @@ class CheckRun:
         return bool(mixture([part.elections for part in self.benchmarks]))
 
     @property
-    def origin_of_limits(self) -> list[str]:
+    def threshold_source_notes(self) -> list[str]:
         """A note if thresholds for measured times come from a file that the user did not name."""
         checklist = self.checklist
         if checklist.is_named or not checklist.has_measured_limits:
@@ -117,7 +117,7 @@ class CheckRun:
         for part in self.checked:
             for breach in part.breaches:
                 if part.version and not part.same:
-                    rules += corrected_rules(part.entry.scenario, part.version, breach.metric)
+                    rules += behaviour_corrections(part.entry.scenario, part.version, breach.metric)
         return list(dict.fromkeys(rules))
 
     @property
@@ -126,14 +126,14 @@ class CheckRun:
         clauses = []
         parts: list[CheckedScenario | CheckedElections] = [*self.checked, *self.measured]
         for part in parts:
-            values = part.plain_values()
+            values = part.raw_values()
             size, failures = values.new.size, values.new.failures
             if 2 * failures > size:
                 clauses.append(f"{part.title}: {failures:,} of {size:,} {values.terms.failed}")
         return clauses
 
     @property
-    def untested_limits(self) -> list[str]:
+    def untested_thresholds(self) -> list[str]:
         """The absolute thresholds for which the sample cannot rule out a twofold breach."""
         labels = []
         for result in self.results:
@@ -178,14 +178,14 @@ class CheckRun:
             gaps.append(f"a side has fewer than {benchmark_runs.RUNS} runs of {benchmarks}")
         elif undersampled:
             gaps += self.single_runs
-        if mismatched := len(self.unlike_iterations):
+        if mismatched := len(self.mismatched_iterations):
             gaps.append(
                 f"the runs of {counted(mismatched, 'benchmark')} differ in their iterations"
             )
         if has_folders and not self.may_change:
             gaps += self.origins
-        if self.untested_limits and not self.breaches:
-            thresholds = joined(self.untested_limits)
+        if self.untested_thresholds and not self.breaches:
+            thresholds = joined(self.untested_thresholds)
             gaps.append(f"the sample is too small to rule out a twofold breach of {thresholds}")
         return gaps
 
@@ -205,7 +205,7 @@ class CheckRun:
         return sum(result.status == UNCHECKED for result in self.results) - exempt
 
     @property
-    def unlike_iterations(self) -> list[str]:
+    def mismatched_iterations(self) -> list[str]:
         """The benchmarks whose verdict depends on timer overhead."""
         return [
             part.benchmark

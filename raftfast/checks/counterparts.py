@@ -53,7 +53,7 @@ def with_stored_fault(baseline: Baseline, scenario: Scenario) -> Scenario:
         return scenario
     if not is_before(baseline.raftfast.version, "0.6.0"):
         return with_time_unit(scenario, record.time_unit_ms or fault.unit_ms)
-    unit_ms = builtin.unit_behind(fault.name, record.scenario, fault.unit_ms)
+    unit_ms = builtin.infer_unit_ms(fault.name, record.scenario, fault.unit_ms)
     adapted = with_time_unit(scenario, unit_ms)
     if adapted is not scenario:
         note = (
@@ -74,14 +74,14 @@ def find_reference(baseline: Baseline, scenario: Scenario, *, changed: bool) -> 
     record = baseline.scenarios.get(scenario.name)
     where = f"{baseline.source}: scenario {show(scenario.name)}"
     if record is None:
-        problem = f"{where} is not in the baseline; {baseline.start_anew}"
+        problem = f"{where} is not in the baseline; {baseline.resave_advice}"
         raise StaleError(problem, scenario, "name")
     user_changes, corrected = changes(scenario, record)
     if user_changes and not changed:
         more = f", and {len(user_changes) - 1} more" if len(user_changes) > 1 else ""
         problem = (
             f"{where} differs from the baseline: {user_changes[0]}{more}; add --allow-changed to "
-            f"compare it, or {baseline.start_anew}"
+            f"compare it, or {baseline.resave_advice}"
         )
         raise StaleError(problem, scenario, user_changes[0].key)
     if record.trials > max(scenario.trials, _TRIALS_MAX):
@@ -166,7 +166,7 @@ def _benchmark_pairs(
     if the baseline has no matching times.
     """
     if not stored:
-        raise BaselineError(f"{baseline.source}: has no measured times; {baseline.start_anew}")
+        raise BaselineError(f"{baseline.source}: has no measured times; {baseline.resave_advice}")
     pairs = {name: name for name in now if name in stored}
     new, old = main_name(now), main_name(stored)
     if new is not None and old is not None:
@@ -182,14 +182,14 @@ def _benchmark_pairs(
     for new, old in pairs.items():
         if stored[old].are_stalls != now[new].are_stalls:
             raise BaselineError(
-                f"{baseline.source}: only one side has stalls; {baseline.start_anew}"
+                f"{baseline.source}: only one side has stalls; {baseline.resave_advice}"
             )
         if changed:
             continue
         if conflict := stored[old].method.conflict(now[new].method):
             problem = _OTHER_EXPERIMENT.format(*conflict)
             raise BaselineError(
-                f"{baseline.source}: {problem}; add --allow-changed, or {baseline.start_anew}"
+                f"{baseline.source}: {problem}; add --allow-changed, or {baseline.resave_advice}"
             )
     return pairs
 
@@ -202,9 +202,9 @@ def _why_unpaired(
         faults = [times.method.fault for times in (*stored.values(), *now.values())]
         if all(faults) and faults[0] != faults[1]:
             problem = _OTHER_EXPERIMENT.format("fault", *faults)
-            return f"{problem}; {baseline.start_anew}"
+            return f"{problem}; {baseline.resave_advice}"
     old_names, new_names = (listed(side) or "times without a name" for side in (stored, now))
-    remedies = ", or ".join([*_matching_advice(stored, now), baseline.start_anew])
+    remedies = ", or ".join([*_matching_advice(stored, now), baseline.resave_advice])
     return f"has {old_names}, not {new_names}; {remedies}"
 
 

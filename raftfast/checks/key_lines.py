@@ -54,7 +54,7 @@ class _Statement(NamedTuple):
     scenario: int | None
 
 
-def of_key(source: str, scenario: Scenario, key: str) -> Place:
+def locate_key(source: str, scenario: Scenario, key: str) -> Place:
     """Return the place where a key is set for a scenario in the checklist `source`.
 
     The search covers the [[scenario]] table, then the scenario's file, then the top level of the
@@ -81,7 +81,7 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
     return Place(source)
 
 
-def of_error(error: InputError, checklist: str) -> Place | None:
+def locate_error(error: InputError, checklist: str) -> Place | None:
     """Locate the input that caused an error. Return None if that input is not in a file."""
     path = error.source if os.path.isfile(error.source or "") else checklist
     if path is None or not os.path.isfile(path):

@@ -21,7 +21,7 @@ from ..comparisons.elections import CENSORED, Elections
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
 from .checklist import ChecklistEntry
-from .plain_values import ROUND_TERMS, PlainValues, measured_values, simulated_values
+from .raw_values import ROUND_TERMS, RawValues, measured_values, simulated_values
 from .record import Record
 from .result import RUNS, CheckResult, benchmark_title
 from .thresholds import BREACHED, THROUGHPUT, UNCHECKED, Threshold
@@ -104,7 +104,7 @@ class CheckedScenario(CheckedPart):
         """An informational throughput result, or an empty list if throughput has a threshold."""
         return [] if self.limits else [self._throughput(None)]
 
-    def plain_values(self) -> PlainValues:
+    def raw_values(self) -> RawValues:
         record, reference = self.record, self.reference
         old = None
         growth = 1.0
@@ -116,7 +116,7 @@ class CheckedScenario(CheckedPart):
             may_fail = old.has_only_failures
             if record.stop.lasting_ms and reference.stop.lasting_ms:
                 growth = max(1.0, record.stop.lasting_ms / reference.stop.lasting_ms)
-        return PlainValues(
+        return RawValues(
             CheckResult(self.name, "", None, trials=record.trials),
             simulated_values(record),
             old,
@@ -195,19 +195,19 @@ class CheckedElections(CheckedPart):
     def title(self) -> str:
         return benchmark_title(self.benchmark) if self.is_benchmark else self.name
 
-    def plain_values(self) -> PlainValues:
+    def raw_values(self) -> RawValues:
         new = measured_values(self.elections, self.before)
         old = measured_values(self.before) if self.before else None
         if not self.is_benchmark:
             blank = CheckResult(self.name, "", None, trials=new.size, counted="elections")
-            return PlainValues(blank, new, old, self.off)
+            return RawValues(blank, new, old, self.off)
         counted = RUNS if self.are_runs else "rounds"
         blank = CheckResult(self.name, "", None, counted=counted, benchmark=self.benchmark)
         off = set(self.off)
         if self._sole_default_metric in off:
             off.add(MEDIAN)
         are_errors = self._are_failures_errors
-        return PlainValues(
+        return RawValues(
             blank, new, old, off, terms=ROUND_TERMS, size_min=1, are_failures_errors=are_errors
         )
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ..comparisons.elections import CHANGES
-from ..comparisons.metrics import AGAINST, is_rate, plain
+from ..comparisons.metrics import AGAINST, is_rate, unrestricted_name
 from ..statistics.metric import Metric
 from .result import CheckResult
 from .thresholds import (
@@ -86,7 +86,11 @@ class AlarmBudget(NamedTuple):
             if not is_redundant:
                 kept.append(result)
         added = {result.metric for result in kept if result.is_stand_in}
-        return [result for result in kept if result.threshold or plain(result.metric) not in added]
+        return [
+            result
+            for result in kept
+            if result.threshold or unrestricted_name(result.metric) not in added
+        ]
 
 
 def _uses_both_tails(result: CheckResult) -> bool:

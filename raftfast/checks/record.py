@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import msgspec
 
-from ..comparisons.metrics import OF_LEASES
+from ..comparisons.metrics import LEASE_COLUMNS
 from ..comparisons.sides import HistogramColumns, Trials
 from ..scenarios.faults import fault_of
 from ..scenarios.layers import flatten
@@ -117,7 +117,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         """
         if self.digest != before.digest:
             return False
-        names = before.metrics.keys() & OF_LEASES & self.metrics.keys()
+        names = before.metrics.keys() & LEASE_COLUMNS & self.metrics.keys()
         if self.censored:  # The summaries then have neither a mean nor a maximum.
             return all(
                 self.histograms().total(name) == before.histograms().total(name) for name in names

@@ -230,7 +230,7 @@ class CheckResult:
                 value = _round_to_precision(value, precision) / unit_ms
             if lower_bound:
                 lower_bound = lower_bound / unit_ms
-            return figure_text(self.metric, value, lower_bound)
+            return value_or_bound_text(self.metric, value, lower_bound)
 
         now = text(self.value, self.at_least[1])
         if self.reference is not None or self.at_least[0] is not None:
@@ -284,7 +284,7 @@ def benchmark_title(name: str) -> str:
     return name or "the benchmark"
 
 
-def figure_text(metric: str, value: float | None, least: float | None) -> str:
+def value_or_bound_text(metric: str, value: float | None, least: float | None) -> str:
     """Format a value, or its lower bound if it has one."""
     if least is None:
         return number_text(value)

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from ..comparisons.metrics import AGAINST, plain
+from ..comparisons.metrics import AGAINST, unrestricted_name
 from ..comparisons.sides import TwoSides
 from ..statistics.censoring import limit_ms
 from ..statistics.columns import COLUMNS
@@ -88,7 +88,7 @@ def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Es
     is_in_histograms = metric.column in COLUMNS or metric.can_be_open
     if is_complete or metric.name in AGAINST or not is_in_histograms:
         return stored
-    mean = record.stored(Metric.of(plain(metric.name)))
+    mean = record.stored(Metric.of(unrestricted_name(metric.name)))
     if metric.statistic == "restricted_mean" and mean.value is not None:
         return mean
     computed = estimate(metric, whole().histograms(), whole().stop)

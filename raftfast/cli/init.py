@@ -189,7 +189,7 @@ def _check_file(base: ScenarioSource, path: str) -> str:
 def _scenario_lines(base: ScenarioSource, path: str) -> list[str]:
     """Return the lines that describe a scenario in the file `path`."""
     from ..scenarios.layers import from_overrides
-    from ..scenarios.rules import with_absolute_paths, with_relative_paths
+    from ..scenarios.resolve import with_absolute_paths, with_relative_paths
 
     keys: dict[str, object] = {}
     if is_preset_name(base.path):

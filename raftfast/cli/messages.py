@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import click
 
 from .._util.printable import in_line, without_commands
-from ..readers.reading import as_one, in_brief, readings
+from ..readers.reading import brief_lines, merge_readings, readings
 from .invocation import asked
 
 _READINGS_REPORTED = "raftfast.readings_reported"
@@ -39,9 +39,9 @@ def advise_readings() -> None:
     new = all_readings[already_reported:]
     if context.command.name == "tune":
         # Be brief, because a cluster has many files, and no column or unit has to be guessed.
-        advise_once(in_brief(new))
+        advise_once(brief_lines(new))
     elif context.command.name == "history" and len(new) > 1:
-        advise_once([str(as_one(new))])
+        advise_once([str(merge_readings(new))])
     else:
         advise_once(str(reading) for reading in new)
     context.meta[_READINGS_REPORTED] = len(all_readings)

@@ -162,7 +162,7 @@ def command(
     your own; see `raftfast strategies`.
     """
     from ..ranking.api import RankingInterrupted, rank
-    from ..scenarios.keywords import with_parameters
+    from ..scenarios.keywords import expand_option_parameters
     from .progress import reporting
 
     if stalls == "own" and stall_ms is not None:
@@ -172,7 +172,7 @@ def command(
     divert_prints()
     formulas = find_formulas(strategy, overrides, [word])
     bounds, stepped = _bounds(ranges, formulas)
-    common = ScenarioSource(None, preset, tuple(with_parameters(overrides, formulas)))
+    common = ScenarioSource(None, preset, tuple(expand_option_parameters(overrides, formulas)))
     axes = parse_axes(stepped, lists, preset or word, formulas)
     base, environments = _environments(word, common, axes)
     if stalls == "own":

@@ -12,8 +12,8 @@ import click
 from .._util.toml import inline, pairs
 from .._util.wording import joined, time
 from ..output import formats
+from ..output.reports.descriptions import WIDTH
 from ..output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
-from ..output.reports.words import WIDTH
 from .options import format_option
 from .output import show
 
@@ -184,14 +184,14 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
 
 def _pareto_table() -> list[Item]:
     """Return a table of the rules that are not dominated in any of the simulated networks."""
-    from ..comparisons.prices import beats
+    from ..comparisons.prices import dominates
     from ..scenarios.strategy_catalog import costs
 
     costs_by_network = costs()
     dominated = set()
     for network in costs_by_network.values():
         for name, cost in network.items():
-            if any(beats(other, cost) for other in network.values()):
+            if any(dominates(other, cost) for other in network.values()):
                 dominated.add(name)
 
     def cells(name: str) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..scenarios.caveats import late_events
-from ..scenarios.event_warnings import added_partitions
+from ..scenarios.event_warnings import cumulative_partition_warnings
 from ..scenarios.scenario import Scenario
 from ..sweeps.heartbeats import rounding_notes
 from ..sweeps.specs.spec import Spec
@@ -23,7 +23,7 @@ def warn(spec: Spec) -> None:
     notes = list(rounding_notes(spec))
     for point in caveat_points:
         scenario = spec.scenario(point)
-        notes += added_partitions(scenario)
+        notes += cumulative_partition_warnings(scenario)
         notes += scenario.caveats
     advise_once(notes)
 

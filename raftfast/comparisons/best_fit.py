@@ -10,13 +10,13 @@ from typing import NamedTuple
 import numpy as np
 
 from .._util.aliases import Progress
-from .._util.arguments import for_caller
+from .._util.arguments import add_argument_hint
 from .._util.toml import inline
 from ..errors import InputError, Notice
 from ..readers.election_times import ElectionTimes
 from ..readers.method import Method
 from ..runs.api import run
-from ..runs.capacity import need_samples
+from ..runs.capacity import require_samples
 from ..runs.result import Result
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import Difference
@@ -178,7 +178,7 @@ class Fitter:
         if method.fault != "start" and scenario.scenario.kind == "cold-start":
             _note(f"{name} is a cold start; to simulate a failover, add --scenario leader-crash")
         if scenario not in self._results:
-            need_samples(scenario.trials, self.jobs)
+            require_samples(scenario.trials, self.jobs)
             done = sum(result.trials for result in self._results.values())
             planned = sum(side.trials for side in self.scenarios.values())
             total = max(done + scenario.trials, planned)
@@ -251,4 +251,4 @@ def nonempty_times(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
 
 
 def _note(text: str) -> None:
-    warnings.warn(for_caller(text), Notice, stacklevel=2)
+    warnings.warn(add_argument_hint(text), Notice, stacklevel=2)

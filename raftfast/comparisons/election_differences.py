@@ -17,7 +17,7 @@ from ..statistics.differences import (
 from ..statistics.means import mean_difference, moment_difference
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
-from .elections import CENSORED, OF_INCIDENTS, Elections, election_estimate, hits_of
+from .elections import CENSORED, INCIDENT_RATES, Elections, election_estimate, hits_of
 
 
 def difference_between(
@@ -65,7 +65,7 @@ def election_difference(
     old, new = hits_of(metric, before), hits_of(metric, after)
     hits = int(old.sum()), int(new.sum())
     sizes = old.size, new.size
-    if metric in OF_INCIDENTS:
+    if metric in INCIDENT_RATES:
         difference = bursty_rate_difference(old, new, alpha)
     else:
         difference = count_difference(hits, sizes, alpha)

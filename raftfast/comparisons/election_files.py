@@ -10,12 +10,12 @@ import numpy as np
 
 from .._util.error_messages import Origin
 from ..errors import InputError, Notice
-from ..readers.benchmark_names import with_distinct_names, with_matching_names
+from ..readers.benchmark_names import disambiguate_names, match_names
 from ..readers.election_times import ElectionTimes
 from ..readers.folders import read_times
 from ..readers.headings import ELECTIONS, Wanted
 from ..readers.method import Method, pooled_method
-from ..readers.outcomes import checked_rules
+from ..readers.outcomes import checked_criteria
 from ..readers.run_summary import RunSummary
 from .elections import Elections, elections, further_columns
 from .moved_tests import with_latest_paths
@@ -49,7 +49,7 @@ def read_files(
     methods = tuple(earlier)
     if not failed_if:
         failed_if = methods[0].failed_if if methods else ()
-    criteria = checked_rules(failed_if)
+    criteria = checked_criteria(failed_if)
     if column is not None:
         column = column.strip()
     wanted = Wanted(ELECTIONS, column, unit_ms, methods, criteria)
@@ -62,7 +62,7 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
     Raises InputError if the files of a benchmark describe different experiments.
     """
     parts_by_name: dict[str, list[ElectionTimes]] = {}
-    for series in with_distinct_names(list(files)):
+    for series in disambiguate_names(list(files)):
         for name, part in series.items():
             parts_by_name.setdefault(name, []).append(part)
     return {name: _pooled(parts) for name, parts in parts_by_name.items()}
@@ -74,7 +74,7 @@ def match_benchmarks(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]],
     If the names from files or parameters match nothing, their fallback names are used, with a
     warning. The second result has a clause for each such guess.
     """
-    named = with_latest_paths(with_matching_names(sides))
+    named = with_latest_paths(match_names(sides))
     fallbacks = [_fallback_names(side) for side in named]
     renamed = []
     guesses = []

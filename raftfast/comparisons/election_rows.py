@@ -16,8 +16,8 @@ from .election_differences import difference_between
 from .elections import (
     CENSORED,
     CHANGES,
+    INCIDENT_RATES,
     MEASURED_EXAMPLES,
-    OF_INCIDENTS,
     USUAL_METRICS,
     Elections,
     further_column,
@@ -117,7 +117,7 @@ def measured_metrics(extra: Sequence[str]) -> list[str]:
     return list(dict.fromkeys([*USUAL_METRICS, *measured]))
 
 
-def is_clear(compared: Compared) -> bool:
+def has_overall_verdicts(compared: Compared) -> bool:
     """Return whether each pair of a comparison of measured elections has an overall verdict."""
     for pair in compared.pairs:
         if not pair.rows:
@@ -137,7 +137,7 @@ def side_of(name: str, measured: Elections) -> Side:
 def _rank(row: Comparison) -> int:
     """Return a row's rank, worst finding first. Ranks from _NO_VERDICT give no overall verdict."""
     is_worse = row.verdict == "higher"
-    if row.metric in (CENSORED, *OF_INCIDENTS):
+    if row.metric in (CENSORED, *INCIDENT_RATES):
         if is_worse:
             return -1
         has_fewer_failures = row.metric == CENSORED and row.verdict == "lower"
@@ -181,7 +181,7 @@ def _compare_pairs(
 
 def _can_decide_verdict(metric: str, pair: _Pair) -> bool:
     if is_rate(metric):
-        return metric in (CHANGES, CENSORED, *OF_INCIDENTS)
+        return metric in (CHANGES, CENSORED, *INCIDENT_RATES)
     if pair.before.are_means or pair.after.are_means:
         return metric == "election_ms.mean"
     return metric in _MEDIANS
@@ -218,9 +218,9 @@ def _is_shown(metric: str, *sides: Elections) -> bool:
         # If both sides consist of means, still show the median of those means.
         are_all_means = all(side.are_means and not side.method.is_summary for side in sides)
         return metric == "election_ms.p50" and are_all_means
-    if metric in (CENSORED, *OF_INCIDENTS):
+    if metric in (CENSORED, *INCIDENT_RATES):
         return any(side.hits(metric) for side in sides)
     column = further_column(metric)
     if column and metric in USUAL_METRICS:
-        return any(side.has_own(column) for side in sides)
+        return any(side.has_distinct(column) for side in sides)
     return True

@@ -14,7 +14,7 @@ from .._util.array_types import Floats
 from .._util.error_messages import listed
 from ..errors import InputError
 from ..readers.benchmark_times import default_name
-from ..readers.benchmarks import lack_of_rounds
+from ..readers.benchmarks import missing_rounds_message
 from ..readers.election_times import ElectionTimes
 from ..readers.method import RESTARTS, UNSTATED, Method
 from ..runs.result import Result
@@ -101,7 +101,7 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     if main.method.is_folder:
         raise InputError(f"{path}: is a directory; a scenario needs one of its files", key=key)
     if main.method.is_summary:
-        raise InputError(f"{path}: {lack_of_rounds(main.method.tool)}", key=key)
+        raise InputError(f"{path}: {missing_rounds_message(main.method.tool)}", key=key)
     if main.are_means:
         problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)

@@ -21,7 +21,7 @@ QUANTILES = ("p50", "p99", "p99.9")
 COUNTS = tuple(name for name in METRICS if name not in (*TIMES, "leader", "violations"))
 """The measurements that are counts. Comparisons use their means."""
 
-OF_LEASES = ("lost_leases", "leaseless_ms")
+LEASE_COLUMNS = ("lost_leases", "leaseless_ms")
 ON_REQUEST = UNDIGESTED
 """The measurements that are compared only if the user requests them.
 
@@ -72,14 +72,14 @@ def is_rate(metric: str) -> bool:
     return Metric.of(metric).is_share
 
 
-def plain(metric: str) -> str:
+def unrestricted_name(metric: str) -> str:
     """Return the name of a metric, with "restricted_mean" replaced by "mean"."""
     return metric.replace(".restricted_mean", ".mean")
 
 
 def is_headline(metric: str, main_time: str) -> bool:
     """Return whether a metric is displayed by default, when the user requests no metrics."""
-    named = Metric.of(plain(metric))
+    named = Metric.of(unrestricted_name(metric))
     if named.column in (main_time, "election_ms", "unavailable_ms"):
         return named.statistic in ("mean", "p99", "p99.9")
     return named.name in _HEADLINE
@@ -129,7 +129,7 @@ def _is_computable(metric: str) -> bool:
 
 
 def _matches(metric: str, name: str) -> bool:
-    return name in (ALL, metric, plain(metric), Metric.of(metric).column)
+    return name in (ALL, metric, unrestricted_name(metric), Metric.of(metric).column)
 
 
 def split(text: str) -> list[str]:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from .._util.aliases import Progress
 from .._util.processes import each_result
 from ..runs.long_run.expectation import Expectation
-from ..runs.long_run.stalls import Stalls, faultless_with_stalls, of_scenario
+from ..runs.long_run.stalls import Stalls, faultless_with_stalls, scenario_stall_rates
 from ..runs.long_run.trials import LongTrials
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ class Price:
         return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
 
 
-def prices_of(
+def estimate_trade_offs(
     sides: Mapping[str, Scenario],
     stalls: Stalls | None,
     jobs: int | None = None,
@@ -72,7 +72,9 @@ def prices_of(
 
 
 def _expectation(scenarios: Sequence[Scenario], crashes_per_month: float, i: int) -> Expectation:
-    return LongTrials(scenarios[i], of_scenario(scenarios[i]), crashes_per_month).expectation()
+    return LongTrials(
+        scenarios[i], scenario_stall_rates(scenarios[i]), crashes_per_month
+    ).expectation()
 
 
 def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:
@@ -93,7 +95,7 @@ def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:
     remaining = sorted(costs, key=costs.__getitem__)
     while remaining:
         best = _first_non_dominated(remaining, costs)
-        dominators |= {side: best for side in remaining if beats(costs[best], costs[side])}
+        dominators |= {side: best for side in remaining if dominates(costs[best], costs[side])}
         remaining = [side for side in remaining if side != best and side not in dominators]
     return dominators
 
@@ -101,12 +103,12 @@ def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:
 def _first_non_dominated(sides: Sequence[str], costs: Mapping[str, Sequence[float]]) -> str:
     """Return the first side that is not dominated, or the first side if all are dominated."""
     for side in sides:
-        if not any(beats(costs[other], costs[side]) for other in sides):
+        if not any(dominates(costs[other], costs[side]) for other in sides):
             return side
     return sides[0]
 
 
-def beats(first: Sequence[float], other: Sequence[float]) -> bool:
+def dominates(first: Sequence[float], other: Sequence[float]) -> bool:
     """Return whether `first` is clearly better than `other` in one cost, and worse in neither.
 
     The two costs are the failover time and the rate of needless elections.

@@ -28,7 +28,7 @@ from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.rates import Tally, tally
 from ..statistics.summary import RATES, ascending, order
-from .metrics import COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
+from .metrics import COUNTS, LEASE_COLUMNS, ON_REQUEST, Chosen, Named, names, unrestricted_name
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -259,7 +259,7 @@ class TwoSides:
             return False
         if not isinstance(chosen, Named):
             return column != "lost_leases" or self._have_leases
-        if column in OF_LEASES and column not in chosen.columns:
+        if column in LEASE_COLUMNS and column not in chosen.columns:
             # "all" does not include the leases if only one side has them.
             return {side.has_leases for side in self.both} != {True, False}
         return True
@@ -280,7 +280,7 @@ class TwoSides:
         and "restricted_mean" both select whichever of the two the sides have. Return None if the
         metric is absent on a side.
         """
-        difference = self._difference(plain(metric))
+        difference = self._difference(unrestricted_name(metric))
         if difference is None and metric.endswith("mean"):
             return self._difference(f"{Metric.of(metric).column}.restricted_mean")
         return difference

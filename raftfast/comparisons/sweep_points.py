@@ -349,7 +349,7 @@ def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
     by_metric: dict[str, list[Comparison]] = {}
     for row in averaged_rows(pairs):
         # The restricted mean replaces the mean only in groups with a censored trial.
-        by_metric.setdefault(metric_names.plain(row.metric), []).append(row)
+        by_metric.setdefault(metric_names.unrestricted_name(row.metric), []).append(row)
     for metric_rows in by_metric.values():
         metric = max((row.metric for row in metric_rows), key=len)
         if metric not in metric_names.AGAINST:
@@ -360,12 +360,14 @@ def averaged_rows(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
     """Return the rows of all pairs, except where a metric applies only to other pairs."""
     measured = set()
     for pair in pairs:
-        measured |= {metric_names.plain(row.metric) for row in pair.rows if _applies(row, pair)}
+        measured |= {
+            metric_names.unrestricted_name(row.metric) for row in pair.rows if _applies(row, pair)
+        }
     rows = [
         row
         for pair in pairs
         for row in pair.rows
-        if _applies(row, pair) or metric_names.plain(row.metric) not in measured
+        if _applies(row, pair) or metric_names.unrestricted_name(row.metric) not in measured
     ]
     return rows + _omitted_outages(pairs)
 
@@ -385,12 +387,12 @@ def _omitted_outages(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
             omitting.append(pair)
     if len(omitting) == len(pairs):
         return []
-    named = {metric_names.plain(row.metric) for pair in pairs for row in pair.rows}
+    named = {metric_names.unrestricted_name(row.metric) for pair in pairs for row in pair.rows}
     rows = []
     for pair in omitting:
         for row in pair.rows:
             metric = row.metric.replace("election_ms", "unavailable_ms")
-            if metric != row.metric and metric_names.plain(metric) in named:
+            if metric != row.metric and metric_names.unrestricted_name(metric) in named:
                 rows.append(replace(row, metric=metric))
     return rows
 

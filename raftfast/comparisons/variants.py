@@ -233,11 +233,11 @@ def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> 
 
 def _with_strategy(source: AnySource, strategy: Any) -> AnySource:
     """Set a strategy. A formula among the keys applies only to sides without other timeouts."""
-    from ..scenarios.strategy_code import loaded
+    from ..scenarios.strategy_code import load_strategy
 
     if isinstance(strategy, int | float):
         strategy = str(strategy)  # A constant is a formula, too.
-    reference, _ = loaded(strategy)
+    reference, _ = load_strategy(strategy)
     if is_rules_only(reference):
         return replace(source, strategy=strategy)
     overrides = [text for text in source.overrides if split_override(text)[0] != FORMULA]

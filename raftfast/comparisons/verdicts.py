@@ -8,7 +8,7 @@ from statistics import NormalDist
 
 from .._util.wording import number
 from ..statistics.columns import TIMES
-from ..statistics.differences import ALPHA, UNKNOWN, Difference, Ends, z_of
+from ..statistics.differences import ALPHA, UNKNOWN, Difference, Ends, critical_z
 from ..statistics.metric import Metric
 from .metrics import is_rate
 
@@ -91,9 +91,9 @@ def more_trials(
     probability that the interval misses the true difference. Return None unless the estimate is
     precise enough (see SURE) for the number to be right within a factor of about three.
     """
-    candidates = [_trials_to_fit_band(difference, trials, band, z_of(alpha))]
+    candidates = [_trials_to_fit_band(difference, trials, band, critical_z(alpha))]
     if 0 < difference.p < 1:
-        candidates.append(further_trials(trials, z_of(difference.p), z_of(p_needed)))
+        candidates.append(further_trials(trials, critical_z(difference.p), critical_z(p_needed)))
     return min(filter(None, candidates), default=None)
 
 
@@ -116,7 +116,7 @@ def detectable(estimate: float | None, interval: Ends, factor: float = 1.0) -> f
     """
     if estimate is None or interval[0] is None:
         return None
-    rise = (factor + POWER / z_of(ALPHA)) * (estimate - interval[0])
+    rise = (factor + POWER / critical_z(ALPHA)) * (estimate - interval[0])
     return rise or None
 
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from ..statistics.differences import ALPHA
 from ..statistics.metric import Metric
 from .metric_rows import Comparison, Differences, judge
-from .metrics import AGAINST, plain
+from .metrics import AGAINST, unrestricted_name
 from .result import Compared, PairwiseResult, by_metric
 from .sides import Trials, TwoSides
 
@@ -38,7 +38,7 @@ def costs_of(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
 def _find_row(pair: PairwiseResult, metric: str) -> Comparison | None:
     # Rank means with restricted means, because they are equal if no trial is censored.
     for row in pair.rows:
-        if plain(row.metric) == plain(metric):
+        if unrestricted_name(row.metric) == unrestricted_name(metric):
             return row
     return None
 
@@ -53,7 +53,7 @@ def ties_of(
     """
     shown = by_metric(compared.shown_rows(pair) for pair in pairs)
     metrics = [metric for metric in shown if metric not in AGAINST]
-    count = len({plain(metric) for metric in metrics})
+    count = len({unrestricted_name(metric) for metric in metrics})
     return {
         metric: _ties(compared, sides, metric, costs_of(pairs, metric), count) for metric in metrics
     }

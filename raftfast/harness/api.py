@@ -12,11 +12,11 @@ import msgspec
 
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments
-from .._util.error_messages import refuse_given
+from .._util.error_messages import reject_arguments
 from .._util.outputs import declared_output
 from .._util.printable import as_argument
-from ..checks.thresholds import read_measured, refuse_minimum, table_of
-from ..comparisons.election_rows import compare_benchmarks, is_clear
+from ..checks.thresholds import read_measured, reject_minimum, table_of
+from ..comparisons.election_rows import compare_benchmarks, has_overall_verdicts
 from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
@@ -158,7 +158,9 @@ def measure(
             "--max-trials": max_trials,
             "--band": other_band,
         }
-        refuse_given("does not apply to --suite, which has its own faults and rounds", **options)
+        reject_arguments(
+            "does not apply to --suite, which has its own faults and rounds", **options
+        )
     sizes = round_sizes(trials, until, max_trials, len(systems_by_name))
     method = with_network(build_method(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
     hold_ms = next(iter(systems_by_name.values())).hold_ms
@@ -201,7 +203,7 @@ def _gate_rules(
         raise InputError("needs suite=True; otherwise, pass it to raftfast.check", key="strict")
     if not isinstance(thresholds, Mapping):
         thresholds = table_of([thresholds] if isinstance(thresholds, str) else thresholds or ())
-    return GateRules(refuse_minimum(read_measured(thresholds, None)), check, strict)
+    return GateRules(reject_minimum(read_measured(thresholds, None)), check, strict)
 
 
 def _command(
@@ -273,4 +275,4 @@ def _run_fault(
 def is_decided(variants: Sequence[Failovers], band: float) -> bool:
     """Return whether the verdict on each variant, compared with the first, is clear."""
     sides = {variant.name: variant.elections for variant in variants}
-    return is_clear(compare_benchmarks([sides], [variants[0].name], band)[0])
+    return has_overall_verdicts(compare_benchmarks([sides], [variants[0].name], band)[0])

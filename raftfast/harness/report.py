@@ -141,7 +141,7 @@ class FailoversReport(Report):
         self.are_stalls = measured.method.stall_ms is not None
         self.noun = noun_of(measured.method)
         self.elections = measured.elections
-        self.main = "failover_ms" if self.elections.has_own("failover_ms") else "election_ms"
+        self.main = "failover_ms" if self.elections.has_distinct("failover_ms") else "election_ms"
 
     def document(self, width: int | None = None) -> Document:
         sections = self._stalls() if self.are_stalls else self._times(width)

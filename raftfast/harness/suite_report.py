@@ -7,11 +7,11 @@ from typing import Any
 
 from .._util.command_lines import command_line
 from .._util.wording import counted, joined
-from ..comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS, applies_to
+from ..comparisons.elections import CENSORED, CHANGES, INCIDENT_RATES, applies_to
 from ..comparisons.failovers import Failovers
+from ..output.reports.descriptions import shell
 from ..output.reports.document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from ..output.reports.elections import defects
-from ..output.reports.words import shell
 from ..version import VERSION
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult
@@ -131,7 +131,7 @@ def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
     sides = [variant.elections for variant in fault.variants]
     if any(applies_to(_WRITE, side) for side in sides):
         metrics.append(_WRITE)
-    for rate in (CENSORED, *OF_INCIDENTS):
+    for rate in (CENSORED, *INCIDENT_RATES):
         if any(applies_to(rate, side) and side.hits(rate) for side in sides):
             metrics.append(rate)
     for metric in metrics:

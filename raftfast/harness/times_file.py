@@ -13,7 +13,7 @@ from .._util.csv_text import csv_text
 from .._util.printable import in_line
 from ..comparisons.failovers import Failover, Failovers
 from ..errors import InputError, RunError
-from ..readers.method import VARIANT, comments_of
+from ..readers.method import VARIANT, header_comments
 
 
 @contextmanager
@@ -27,7 +27,7 @@ def writing(
     method = variants[0].method
     has_names = len(variants) > 1
     systems = " | ".join(dict.fromkeys(variant.system for variant in variants))
-    lines = comments_of(systems, method, [variant.name for variant in variants])
+    lines = header_comments(systems, method, [variant.name for variant in variants])
     comments = "".join(f"# {line}\n" for line in lines)
     heading = list(Failover(0.0).cells(method))
     if has_names:

@@ -15,7 +15,7 @@ from ..errors import InputError
 from ..runs.long_run import precision
 from ..runs.long_run.expectation import FAILOVERS
 from ..runs.long_run.precision import ROUGH
-from ..runs.long_run.stalls import of_scenario
+from ..runs.long_run.stalls import scenario_stall_rates
 from ..runs.long_run.trials import LongTrials
 from ..scenarios.scenario import Scenario
 from .bracket import Bracket
@@ -52,7 +52,7 @@ def best_factor(
     search.refine()
     for scale in (point.scale for point in search.faster()):
         scaled = scenario.replace(**{SCALE: scale}, seed=(scenario.seed + _SEED_OFFSET) & SEED_MAX)
-        trials = LongTrials(scaled, of_scenario(scaled), crashes)
+        trials = LongTrials(scaled, scenario_stall_rates(scaled), crashes)
         fitted = Fitted.of(scale, trials, size)
         meets_limit = fitted.expectation.needless_per_month <= limit and is_allowed(scaled, limit)
         if meets_limit and _cost(fitted, by) < _cost(smallest, by):
@@ -122,7 +122,7 @@ class _FactorSearch:
             scaled = self._scenario.replace(**{SCALE: scale})
         except InputError:  # The timeouts would exceed their upper limit.
             return False
-        trials = LongTrials(scaled, of_scenario(scaled), self._crashes, _PROBE)
+        trials = LongTrials(scaled, scenario_stall_rates(scaled), self._crashes, _PROBE)
         point = Fitted.of(scale, trials, min(self._size, ROUGH))
         best = self._best()
         if self._low(point) < min(self._cost(best), self._low(self._smallest)):

@@ -8,6 +8,7 @@ from typing import Any
 
 from .._util.units import DAY_MS
 from .._util.wording import counted, joined, number, time
+from ..output.reports.descriptions import differing_keys, shell, strategy_argument
 from ..output.reports.document import (
     Aside,
     Document,
@@ -21,8 +22,7 @@ from ..output.reports.document import (
     Topic,
 )
 from ..output.reports.rates import crashes_text, often, stalls_text
-from ..output.reports.words import differing_keys, shell, strategy_argument
-from ..runs.long_run.stalls import own_stalls
+from ..runs.long_run.stalls import stall_tables
 from ..scenarios import preset
 from ..scenarios.formulas import HISTORY, names_in
 from ..scenarios.named_strategies import named
@@ -101,7 +101,7 @@ class LeaderboardReport(Report):
         stalls = {
             stalls_text(DAY_MS / event["every_ms"], _lengths(event["for_ms"]))
             for scenario in scenarios
-            for event in own_stalls(scenario)
+            for event in stall_tables(scenario)
         }
         names = [scenario.name or "default" for scenario in scenarios]
         systems = joined(list(dict.fromkeys(names)))

@@ -10,7 +10,7 @@ from typing import Any
 
 from .._util.displayed import Displayed
 from ..runs.long_run.expectation import FAILOVERS
-from ..runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
+from ..runs.long_run.stalls import MONTH_MS, Stalls, stall_tables, steady
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..version import VERSION
@@ -194,7 +194,7 @@ class Leaderboard(Displayed):
         environment = environment or next(iter(self.environments))
         fit = entry.fits[environment]
         scenario = self._unscaled(entry, environment)
-        events = own_stalls(scenario)
+        events = stall_tables(scenario)
         if self.crashes_per_month:
             every_ms = MONTH_MS / self.crashes_per_month
             for_ms = _DOWNTIME_FACTOR * fit.expectation.failover_p99_ms
@@ -246,7 +246,7 @@ class Leaderboard(Displayed):
 
     def to_dict(self) -> dict[str, Any]:
         """Return the output of `raftfast rank --format json`, which is strict JSON."""
-        stalls = {name: own_stalls(scenario) for name, scenario in self.environments.items()}
+        stalls = {name: stall_tables(scenario) for name, scenario in self.environments.items()}
         return {
             "raftfast": {"version": VERSION},
             "by": self.by,

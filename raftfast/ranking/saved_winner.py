@@ -8,7 +8,7 @@ from typing import Any
 
 from .._util import toml
 from ..errors import InputError
-from ..scenarios import rules
+from ..scenarios import resolve
 from ..scenarios.description import preset_of
 from ..scenarios.scenario import Scenario, toml_sections
 
@@ -33,7 +33,7 @@ def winner_file(winner: Scenario, path: str | None = None) -> str:
     if preset := preset_of(winner.description.layers()):
         tables = _relative_to_preset(tables, preset)
     if path is not None:
-        tables = dict(rules.with_relative_paths(tables, os.path.dirname(path)))
+        tables = dict(resolve.with_relative_paths(tables, os.path.dirname(path)))
     return toml.file_text([_COMMENT, *toml_sections(tables)])
 
 

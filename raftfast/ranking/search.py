@@ -99,7 +99,7 @@ class Contest:
         return max(min(ROUGH, self.size), round(fraction * self.size))
 
 
-class SettingSearch:
+class ConfigurationSearch:
     """The search for one entrant. Its `steps` only ask for fits, which scheduler.py runs."""
 
     def __init__(self, contest: Contest, entrant: int) -> None:

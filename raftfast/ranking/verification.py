@@ -26,10 +26,10 @@ from ..errors import InputError
 from ..runs.engine_config import engine_config
 from ..runs.long_run.expectation import TAIL
 from ..runs.long_run.player import episodes
-from ..runs.long_run.stalls import MONTH_MS, own_stalls, steady
+from ..runs.long_run.stalls import MONTH_MS, stall_tables, steady
 from ..runs.timeout_samples import follower_timeouts
 from ..runs.worker import Worker
-from ..scenarios.distributions import share_above
+from ..scenarios.distributions import fraction_above
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS
@@ -274,7 +274,7 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     expectation = fit.expectation
     timeout_ms = max(expectation.failover_p99_ms, 2 * scenario.timeouts.heartbeat_ms)
     # The run may have to wait for a leader before the crash, after it, and after the restart.
-    full_run = steady(scenario, own_stalls(scenario), each_ms + 3 * c.PATIENCE * timeout_ms)
+    full_run = steady(scenario, stall_tables(scenario), each_ms + 3 * c.PATIENCE * timeout_ms)
     worker = Worker(engine_config(full_run), engine.name())
     rows = episodes(c.FAULT_CRASH, np.zeros(_CLUSTERS))
     for trial, phase in enumerate(np.random.default_rng(scenario.seed).random(_CLUSTERS)):
@@ -321,9 +321,10 @@ def _spikes_per_month(scenario: Scenario) -> float:
     for delay, blocks in delays:  # A delay that blocks holds up the later heartbeats, too.
         # Only the excess over the usual delay opens a gap between two heartbeats.
         grid_ms = np.linspace(0, timeouts.shortest_ms).tolist()
-        usual_ms = next((ms for ms in grid_ms if share_above(delay, ms) <= 0.5), grid_ms[-1])
+        usual_ms = next((ms for ms in grid_ms if fraction_above(delay, ms) <= 0.5), grid_ms[-1])
         late = [
-            share_above(delay, usual_ms + ms) for ms in spare_ms[: 1 if blocks else None].tolist()
+            fraction_above(delay, usual_ms + ms)
+            for ms in spare_ms[: 1 if blocks else None].tolist()
         ]
         chance = max(chance, math.prod(late or [0.0]))
     return chance * (scenario.cluster.nodes - 1) * MONTH_MS / timeouts.heartbeat_ms

@@ -18,7 +18,7 @@ _NUMBER = re.compile(r"[-_. ]?(\d{1,18})")
 _SAMPLE = "sample.json"
 
 
-def with_file_names(files: Files) -> Files:
+def name_after_files(files: Files) -> Files:
     """Distinguish one side's unnamed benchmarks by their paths.
 
     If all are runs of one benchmark, its name stays empty, so that it matches any single benchmark.

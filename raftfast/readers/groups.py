@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 
-from .._util.arguments import for_caller
+from .._util.arguments import add_argument_hint
 from .._util.error_messages import listed
 from .._util.wording import joined, plural
 from ..errors import Notice
@@ -76,7 +76,9 @@ def pooling_notes(samples: Samples) -> list[str]:
 def check_groups(samples: Samples, group_columns: list[int]) -> None:
     if (columns := _explanatory_columns(samples, group_columns)) != group_columns:
         problem = "a group still seems to mix several configurations"
-        remedy = for_caller(f"use --per {as_option(samples.names, *columns)} to separate them")
+        remedy = add_argument_hint(
+            f"use --per {as_option(samples.names, *columns)} to separate them"
+        )
         warnings.warn(f"warning: {samples.file.name}: {problem}; {remedy}", Notice, 2)
 
 

@@ -46,7 +46,7 @@ _IMMEDIATE_MS = 50
 """Runs that fail at once, as on a refused connection, are shorter than this."""
 
 
-def checked_rules(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
+def checked_criteria(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
     """Return the values of --failed-if. Raises InputError if one is invalid."""
     if isinstance(criteria, str):
         criteria = [criteria]

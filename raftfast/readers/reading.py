@@ -63,7 +63,7 @@ class Reading(NamedTuple):
         return fields
 
 
-def in_brief(read: Sequence[Reading]) -> list[str]:
+def brief_lines(read: Sequence[Reading]) -> list[str]:
     """Return one line for all files that were read in full, and a line for each other file."""
     complete = [reading for reading in read if not any(reading.left_out.values())]
     routine = [reading for reading in complete if reading.is_routine or not reading.notes]
@@ -79,7 +79,7 @@ def in_brief(read: Sequence[Reading]) -> list[str]:
     return [f"read {len(routine):,} files{where}: {joined(names)}", *others]
 
 
-def as_one(read: Sequence[Reading]) -> Reading:
+def merge_readings(read: Sequence[Reading]) -> Reading:
     """Return one report for the versions of a history, which are mostly alike."""
     used: Counter[str] = Counter()
     left_out: dict[str, dict[str, None]] = defaultdict(dict)

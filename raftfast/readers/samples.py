@@ -31,7 +31,7 @@ from .cells import (
     named_unit,
     rough_times_ms,
 )
-from .column_doubts import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
+from .column_ambiguities import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
 from .headings import ChosenColumn, Wanted, column_names, non_time_reason
 from .method import Method, methods_in
 from .other_columns import cells_with_units, check_individual_times, check_no_clock

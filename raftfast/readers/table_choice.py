@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 
-from .._util.arguments import for_caller
+from .._util.arguments import add_argument_hint
 from .._util.command_lines import quoted
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
@@ -244,7 +244,9 @@ def _values(table: TextTable, column: ChosenColumn) -> list[float]:
 
 def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
     problem = f"left out {table.name}, which looks like a range of timeouts"
-    remedy = for_caller(f"to read it as times, add {wanted.option('column')} {quoted(table.name)}")
+    remedy = add_argument_hint(
+        f"to read it as times, add {wanted.option('column')} {quoted(table.name)}"
+    )
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
 
 
@@ -254,5 +256,5 @@ def _warn_if_ambiguous(
     largest = max(timed, key=lambda other: len(other.rows), default=table)
     if len(largest.rows) > len(table.rows) and not _is_convincing(table, column):
         problem = f"read the times in {table.name}, although the table {largest.name} is larger"
-        remedy = for_caller(f"confirm or change this choice with {wanted.option('column')}")
+        remedy = add_argument_hint(f"confirm or change this choice with {wanted.option('column')}")
         warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)

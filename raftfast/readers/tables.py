@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from .._util.arguments import for_caller
+from .._util.arguments import add_argument_hint
 from ..errors import Notice
 from .cells import NEVER, is_number, is_unit
 from .text_files import TextFile
@@ -126,7 +126,7 @@ class TextTable:
 
     def warn(self) -> None:
         for problem in self.ambiguities:
-            warnings.warn(f"warning: {self.file.name}: {for_caller(problem)}", Notice, 2)
+            warnings.warn(f"warning: {self.file.name}: {add_argument_hint(problem)}", Notice, 2)
 
     def take_titles(self, count: int) -> None:
         texts = [row.text for row in self.rows[:count]]

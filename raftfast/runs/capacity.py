@@ -21,7 +21,7 @@ def fits_memory(trials: int, jobs: int | None = None) -> bool:
     return trials * _TRIAL_BYTES <= _memory_bytes(trials, jobs)
 
 
-def need_samples(trials: int, jobs: int | None = None) -> None:
+def require_samples(trials: int, jobs: int | None = None) -> None:
     """Raise InputError unless `fits_memory`. Call this before a run whose samples are needed."""
     check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(trials, jobs))
 

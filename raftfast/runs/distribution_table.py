@@ -9,7 +9,7 @@ from .._util.limits import NS_PER_MS, ns
 from .._util.units import MS_MAX
 from ..core import constants
 from ..core.config import DistributionRow
-from ..scenarios.distributions import Distribution, normal_below_zero, share_above
+from ..scenarios.distributions import Distribution, fraction_above, normal_below_zero
 
 _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
 _EMPTY_ROW = (0, 0, 0.0, 0.0, 0.0, 0, 0, 0)
@@ -76,7 +76,7 @@ class DistributionTable:
             b = parameters[1] * NS_PER_MS
             c = normal_below_zero(*parameters) if distribution.below == "redraw" else -1.0
         if above_ms > 0.0 and kind in _UNBOUNDED:
-            c = max(c, 1.0 - (1.0 - max(c, 0.0)) * share_above(distribution, above_ms))
+            c = max(c, 1.0 - (1.0 - max(c, 0.0)) * fraction_above(distribution, above_ms))
         self.rows[row] = (kind_number, base, a, b, c, first, start, count)
 
     def _add_components(self, mixture: Distribution, above_ms: float) -> int:
@@ -87,7 +87,7 @@ class DistributionTable:
         weights = []
         components = []
         for weight, component in zip(mixture.parameters, mixture.components, strict=True):
-            fraction = share_above(component, threshold_ms)
+            fraction = fraction_above(component, threshold_ms)
             if fraction > 0.0:
                 weights.append(weight * fraction)
                 components.append(component)
@@ -110,6 +110,6 @@ def median(distribution: Distribution) -> float:
     """Return the median of a distribution in ms, to the nanosecond."""
 
     def reaches_median(time_ns: int) -> bool:
-        return share_above(distribution, time_ns / NS_PER_MS) <= 0.5
+        return fraction_above(distribution, time_ns / NS_PER_MS) <= 0.5
 
     return bisect_left(range(ns(MS_MAX)), True, key=reaches_median) / NS_PER_MS

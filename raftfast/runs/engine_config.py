@@ -27,11 +27,11 @@ from ..core.config import (
 )
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
-from ..scenarios.distributions import Distribution, share_above
+from ..scenarios.distributions import Distribution, fraction_above
 from ..scenarios.scaling import scaled
 from ..scenarios.schema import Cluster, Network, Node, Protocol, Server, Start, Stop, Timeouts
 from ..scenarios.simulated import Simulated
-from ..scenarios.timer_policies import mask, policy, ranges, with_events
+from ..scenarios.timer_policies import mask, policy, ranges, replace_events
 from .distribution_table import DistributionTable
 from .strategy_config import round_trips_ms, strategy_config
 
@@ -414,7 +414,7 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
         adjusted = ["candidate-step-down"]
         if protocol.redraw_on_precandidate is not None:
             adjusted.append("pre-campaign")
-        timers = with_events(timers, timeouts.restart_on, timeouts.redraw_on, mask(adjusted))
+        timers = replace_events(timers, timeouts.restart_on, timeouts.redraw_on, mask(adjusted))
     return replace(
         timers,
         own_candidate_range=timeouts.candidate_ms is not None,
@@ -543,7 +543,7 @@ def _writes(
         interval = table.add(Distribution("exponential", (1.0 / rate,)))
     if rate > 0 and node.persist_ms is not None:
         slow_ms = _SLOW_WRITE * heartbeat_ms
-        slow_fraction = share_above(node.persist_ms, slow_ms)
+        slow_fraction = fraction_above(node.persist_ms, slow_ms)
         if slow_fraction > 0.0:
             slow_interval = table.add(Distribution("exponential", (1.0 / (rate * slow_fraction),)))
             slow_write = table.add(node.persist_ms, slow_ms)

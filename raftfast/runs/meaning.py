@@ -88,7 +88,7 @@ def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
     return is_outage and lasting_ms is not None and time_ms >= lasting_ms
 
 
-def watched_ms(scenario: Simulated) -> float:
+def observable_outage_ms(scenario: Simulated) -> float:
     """Return the longest outage that a trial of fixed duration can show after its first fault."""
     first_fault_ms = 0.0
     if scenario.scenario.kind == "steady":

@@ -10,7 +10,7 @@ from ..errors import RaftfastError
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import BLOCK
 from .engine_config import engine_config
-from .obstacles import Obstacle, Suspect, obstacle_of, skips_heartbeats, strategy_suspect
+from .obstacles import Obstacle, Suspect, find_obstacle, skips_heartbeats, strategy_suspect
 from .trial_time import time_trials
 
 TIMED_MAX = 12
@@ -38,12 +38,12 @@ _CUT_EVENTS = Suspect(
 class Cause(NamedTuple):
     """A suspect whose removal made the timed scenarios `factor` times as fast."""
 
-    setting: Suspect
+    suspect: Suspect
     factor: float
 
     @property
     def is_off_at_zero(self) -> bool:
-        return self.setting.key in _OFF_AT_ZERO
+        return self.suspect.key in _OFF_AT_ZERO
 
 
 class Diagnosis(NamedTuple):
@@ -95,12 +95,12 @@ def _most_varied(scenarios: Sequence[Scenario]) -> list[Scenario]:
     by_reasons = {}
     for scenario in scenarios:
         suspects = tuple(suspect for suspect, _ in _suspects(scenario))
-        by_reasons[obstacle_of(scenario), suspects] = scenario
+        by_reasons[find_obstacle(scenario), suspects] = scenario
     return list(by_reasons.values())[:TIMED_MAX]
 
 
 def _obstacles(scenarios: Sequence[Scenario]) -> list[Obstacle]:
-    return list(dict.fromkeys(filter(None, map(obstacle_of, scenarios))))
+    return list(dict.fromkeys(filter(None, map(find_obstacle, scenarios))))
 
 
 def _seconds(scenario: Scenario) -> float:

@@ -14,7 +14,7 @@ from .worker import Worker
 _REPLAYS_MAX = 200  # The report must not take much longer than the run.
 
 
-def without_quorum(result: Result) -> int:
+def count_without_quorum(result: Result) -> int:
     """Return a lower bound on the number of such trials in a run that stops on a stable leader."""
     count = 0
     to_replay = np.arange(min(result.trials, _REPLAYS_MAX))

@@ -89,7 +89,7 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
     return _BUILTIN[name](cluster, unit_ms)
 
 
-def with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
+def events_with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
     """Return the events that a built-in scenario had before 0.10.0, or None if they are unchanged.
 
     Those releases counted learners towards a majority.
@@ -102,7 +102,7 @@ def with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
     return None if earlier == tables(name, cluster, unit_ms)["scenario"]["event"] else earlier
 
 
-def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
+def infer_unit_ms(name: str, values: Tables, likely_ms: float) -> float:
     """Infer the time unit of a built-in scenario from its stored `values`.
 
     Releases before 0.6.0 did not store the unit. The result is `likely_ms` if the values agree with

@@ -74,7 +74,7 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
 """The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
 
 
-def spared_favourite(simulated: Simulated) -> Iterator[str]:
+def priority_caveats(simulated: Simulated) -> Iterator[str]:
     """Yield a note if the servers have priorities, but the crash may spare the preferred one."""
     if simulated.scenario.kind != "leader-crash" or simulated.protocol.priority == "none":
         return
@@ -92,7 +92,7 @@ def spared_favourite(simulated: Simulated) -> Iterator[str]:
         )
 
 
-def quorum_without_place(simulated: Simulated, lost_place: str) -> Iterator[str]:
+def site_loss_caveats(simulated: Simulated, lost_place: str) -> Iterator[str]:
     """If site-loss takes down a place, yield notes on the places needed for a quorum."""
     if not lost_place:
         return
@@ -107,7 +107,7 @@ def quorum_without_place(simulated: Simulated, lost_place: str) -> Iterator[str]
         )
 
 
-def short_limit(simulated: Simulated) -> str | None:
+def time_limit_caveat(simulated: Simulated) -> str | None:
     """Return a note for censored trials if the time limit allows only a few election timeouts."""
     longest_ms = simulated.timeouts.scaled_ms[1]
     limit_ms = simulated.stop.limit_ms
@@ -128,7 +128,7 @@ def failover_notes(scenarios: Iterable[Simulated]) -> list[str]:
     return [f"A failover ends with the election of a leader, although stop.on is {quoted}."]
 
 
-def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> Iterator[str]:
+def tick_caveats(timeouts: Timeouts, declared: Mapping[str, Setting]) -> Iterator[str]:
     """Yield a note if the ticks override the heartbeat interval."""
     tick_ns = ns(timeouts.tick_ms)
     if tick_ns and ns(timeouts.heartbeat_ms) % tick_ns:
@@ -139,7 +139,7 @@ def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> It
         )
 
 
-def limits_of_connections(simulated: Simulated) -> Iterator[str]:
+def tcp_caveats(simulated: Simulated) -> Iterator[str]:
     """Yield a note for each kind of cut in which real TCP connections may behave differently."""
     network = simulated.network
     if network.transport != "tcp":
@@ -168,10 +168,10 @@ def limits_of_connections(simulated: Simulated) -> Iterator[str]:
 
 def _ends_after(cut: Event, repairs: Sequence[Event], ms: float) -> bool:
     """Return whether a cut ends, and often lasts for `ms` or longer before it does."""
-    from .distributions import share_above
+    from .distributions import fraction_above
 
     if cut.for_ms is not None:
-        return share_above(cut.for_ms, ms - 1) >= _LONG_CUTS_MIN
+        return fraction_above(cut.for_ms, ms - 1) >= _LONG_CUTS_MIN
     begin_ms = cut.at_ms[0] if cut.at_ms else 0.0
     return any(repair.at_ms is None or repair.at_ms[1] - begin_ms >= ms for repair in repairs)
 

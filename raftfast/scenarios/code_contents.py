@@ -266,10 +266,10 @@ class _Names(NamedTuple):
     attributes: list[str]
 
 
-def with_nested(code: CodeType) -> Iterator[CodeType]:
+def walk_code(code: CodeType) -> Iterator[CodeType]:
     yield code
     for constant in filter(inspect.iscode, code.co_consts):
-        yield from with_nested(constant)
+        yield from walk_code(constant)
 
 
 @lru_cache(maxsize=1024)
@@ -277,7 +277,7 @@ def _names_used(code: CodeType) -> _Names:
     global_names = set()
     imports = set()
     attributes: set[str] = set()
-    for part in with_nested(code):
+    for part in walk_code(code):
         strings = {constant for constant in part.co_consts if isinstance(constant, str)}
         attributes |= {*part.co_names, *strings}  # `getattr` takes a string.
         if "globals" in part.co_names:
@@ -307,7 +307,7 @@ def _source_text(code: CodeType) -> str:
         with suppress(OSError, TypeError, SyntaxError):
             return inspect.getsource(code)
     parts = []
-    for part in with_nested(code):
+    for part in walk_code(code):
         constants = [
             sorted(map(repr, constant)) if isinstance(constant, frozenset) else constant
             for constant in part.co_consts

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from .event_overlaps import has_interfering_events
-from .named_strategies import beneath_rules
+from .named_strategies import underlying_strategy
 from .preset import is_before
 from .round_trips import round_trip_ms
 from .scenario import Scenario
@@ -27,14 +27,16 @@ LATEST = "0.10.0"
 """The last release that corrected the simulator's behaviour."""
 
 
-def corrected_rules(simulated: Scenario, version: str, metric: str = "digest") -> Iterator[str]:
+def behaviour_corrections(
+    simulated: Scenario, version: str, metric: str = "digest"
+) -> Iterator[str]:
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
     if is_before(version, "0.10.0") and has_interfering_events(simulated):
         yield "the end of an event, which now undoes only that event"
     if is_before(version, "0.10.0") and simulated._with_learners_counted():
         yield "the built-in scenario, which now counts only voters towards a majority"
-    if is_before(version, "0.10.0") and beneath_rules(simulated._resolved.given):
+    if is_before(version, "0.10.0") and underlying_strategy(simulated._resolved.given):
         yield "the timeouts of a cluster with rules, which now follow the scenario's strategy"
     if is_before(version, "0.10.0") and _has_instance_of_rules(simulated):
         yield "an instance of Rules, of which each server now gets a copy"

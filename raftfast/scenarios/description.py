@@ -28,7 +28,13 @@ from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, preset as presets, settings
 from .given import Given, Layer
-from .keywords import KEYWORDS, formulas_in, keyword_keys, parameters_expanded, with_parameters
+from .keywords import (
+    KEYWORDS,
+    expand_option_parameters,
+    expand_parameters,
+    formulas_in,
+    keyword_keys,
+)
 from .layers import (
     OVERRIDE,
     flatten,
@@ -93,7 +99,7 @@ class Description:
         folder: str | os.PathLike[str] = ".",
     ) -> Description:
         """Start from the tables of a scenario file. `preset` replaces the preset that they name."""
-        file_tables = parameters_expanded(Origin(None, source).table(plain_data(tables)))
+        file_tables = expand_parameters(Origin(None, source).table(plain_data(tables)))
         if preset is not None:
             base = preset_layers(preset)
         elif "preset" in file_tables:
@@ -101,7 +107,7 @@ class Description:
         else:
             base = ()
         file_tables.pop("preset", None)
-        with settings.of_preset(preset_of(base)):
+        with settings.listing_preset_settings(preset_of(base)):
             layer = Layer(source, Path(os.path.abspath(folder)), flatten(file_tables, source))
         return cls((*base, layer))
 
@@ -129,8 +135,8 @@ class Description:
             formulas += [lower.values.get(STRATEGY), lower.values.get(FORMULA)]
         is_from_options = overrides or (is_command() and not keys)
         source = OVERRIDE if is_from_options else KEYWORDS
-        with settings.of_preset(preset_of(self.base)):
-            options = from_overrides(with_parameters(overrides, formulas))
+        with settings.listing_preset_settings(preset_of(self.base)):
+            options = from_overrides(expand_option_parameters(overrides, formulas))
             arguments = plain_data(keyword_keys(keys, formulas))
             layer = from_keys(arguments, source=source, folder=Path.cwd())
         values: dict[str, object] = {}
@@ -138,10 +144,10 @@ class Description:
             values.update(explicit.values)
         codes: Mapping[str, Code] = {}
         if strategy is not None:
-            from .strategy_code import loaded
+            from .strategy_code import load_strategy
 
             warn_unused("is replaced by strategy", **{STRATEGY: values.get(STRATEGY)})
-            values[STRATEGY], codes = loaded(strategy)
+            values[STRATEGY], codes = load_strategy(strategy)
         described = replace(self, codes={**self.codes, **codes})
         return described.with_layer(replace(layer, values=values))
 

@@ -355,12 +355,12 @@ def _longest_ms(distribution: Distribution) -> float:
     return longest_ms + distribution.plus_ms
 
 
-def share_above(distribution: Distribution, ms: float) -> float:
+def fraction_above(distribution: Distribution, ms: float) -> float:
     """Return the probability that the distribution produces a value above `ms`."""
     ms -= distribution.plus_ms
     if distribution.kind == "mixture":
         parts = zip(distribution.parameters, distribution.components, strict=True)
-        return math.fsum(weight * share_above(part, ms) for weight, part in parts)
+        return math.fsum(weight * fraction_above(part, ms) for weight, part in parts)
     if distribution.kind == "samples":
         return sum(value > ms for value in distribution.values_ms) / len(distribution.values_ms)
     return _parametric_fraction_above(distribution, ms)
@@ -406,7 +406,7 @@ def _searched_median_ms(distribution: Distribution) -> float:
     low_ms, high_ms = 0.0, 1e9
     for _ in range(50):
         middle_ms = (low_ms + high_ms) / 2
-        if share_above(distribution, middle_ms) > 0.5:
+        if fraction_above(distribution, middle_ms) > 0.5:
             low_ms = middle_ms
         else:
             high_ms = middle_ms

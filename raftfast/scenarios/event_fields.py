@@ -69,7 +69,7 @@ def is_table_of_fields(key: str, value: object) -> bool:
     return key != EVENTS or "do" not in value
 
 
-def unknown_field(key: str) -> str:
+def unknown_field_message(key: str) -> str:
     """Return the error message for a name below scenario.event that is not a field."""
     event, _, name = key.rpartition(".")
     if field_of(event):

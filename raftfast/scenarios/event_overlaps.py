@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from .caveats import begins_too_late
-from .distributions import share_above
+from .distributions import fraction_above
 from .fault_events import RANDOM_SIDES, group_numbers
 from .schema import Event
 from .simulated import Simulated
@@ -86,7 +86,7 @@ def _may_begin_during(event: Event, other: Event) -> bool:
     if other_latest_ms < earliest_ms:
         return False
     gap_ms = other_earliest_ms - latest_ms - _ROUNDING_MS
-    return event.for_ms is None or gap_ms < 0 or share_above(event.for_ms, gap_ms) > 0
+    return event.for_ms is None or gap_ms < 0 or fraction_above(event.for_ms, gap_ms) > 0
 
 
 def _may_share_server(event: Event, other: Event) -> bool:

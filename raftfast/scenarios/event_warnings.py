@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from .caveats import begins_too_late, late_events
-from .distributions import share_above
+from .distributions import fraction_above
 from .fault_events import RANDOM_SIDES, group_numbers
 from .schema import EVENTS, Event
 from .simulated import Simulated
@@ -22,10 +22,13 @@ class _Entry(NamedTuple):
 
 
 def event_warnings(simulated: Simulated) -> list[str]:
-    return [*late_events(simulated.scenario, simulated.stop), *added_partitions(simulated)]
+    return [
+        *late_events(simulated.scenario, simulated.stop),
+        *cumulative_partition_warnings(simulated),
+    ]
 
 
-def added_partitions(simulated: Simulated) -> Iterator[str]:
+def cumulative_partition_warnings(simulated: Simulated) -> Iterator[str]:
     """Yield a warning for the first two partitions that usually add up."""
     entries = [
         _Entry(number, event)
@@ -61,7 +64,7 @@ def _lasts_until(earlier: _Entry, later: _Entry, repairs: Sequence[_Entry]) -> b
     if gap_ms is None:
         return False
     duration = earlier.event.for_ms
-    if duration is not None and share_above(duration, gap_ms) < _OVERLAP_PROBABILITY_MIN:
+    if duration is not None and fraction_above(duration, gap_ms) < _OVERLAP_PROBABILITY_MIN:
         return False
     for repair in repairs:
         if repair.event.every_ms is not None and repair.event.every_ms < gap_ms:

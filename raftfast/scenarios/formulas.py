@@ -27,7 +27,7 @@ INPUTS = tuple(
 )
 """The variables that every formula can use. They are the fields of `Draw`, in the same order."""
 
-OF_SERVERS = ("priority", "rtt_ms")
+PER_SERVER_INPUTS = ("priority", "rtt_ms")
 """The variables that are constant for each server. A parameter of the same name hides them."""
 
 Parameters = Mapping[str, float | tuple[float, ...]]
@@ -215,7 +215,7 @@ class _Translator:
             self.parameter_registers.append((register, node.id))
             return register
         near = suggestion(node.id, (*INPUTS, *self.parameters))
-        names = joined((*INPUTS, *OF_SERVERS), "or")
+        names = joined((*INPUTS, *PER_SERVER_INPUTS), "or")
         advice = f"did you mean {near}? Otherwise" if near else f"use {names}, or"
         remedy = f"{advice} set timeouts.parameters.{node.id}"
         raise _error(node.col_offset, f"unknown name {node.id}; {remedy}")

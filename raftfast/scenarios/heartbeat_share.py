@@ -29,6 +29,6 @@ def apply(merged: Given) -> Given:
     if match is None or full_key(match["key"]) != "timeouts.election_ms.low":
         expected = f"a number of milliseconds, or a fraction of the timeout such as {EXAMPLE}"
         raise Origin(HEARTBEAT, merged.layer(HEARTBEAT).source).mismatch(text, expected)
-    low_ms, _ = range_parts.unchanged(merged.values, merged).election_ms
+    low_ms, _ = range_parts.base_ranges(merged.values, merged).election_ms
     interval_ms = low_ms / float(match["divisor"])
     return replace(merged, values={**merged.values, HEARTBEAT: interval_ms})

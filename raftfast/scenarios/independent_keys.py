@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from . import heartbeat_share, range_parts, settings
 from .given import Given, Layer
 from .layers import merge_layers
-from .named_strategies import NamedStrategy, beneath_rules, named
-from .rules import names_file, parse_value
+from .named_strategies import NamedStrategy, named, underlying_strategy
+from .resolve import names_file, parse_value
 from .scenario import Scenario
 from .schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, checked
 
@@ -88,7 +88,7 @@ class Template:
         merged, parts, base_range = self._election
         if parts and not values.keys().isdisjoint((_ELECTION, *parts)):
             given = Given(merged.layers, {**merged.values, **values}, merged.rank)
-            changed = range_parts.changed(fields.get("election_ms", base_range), parts, given)
+            changed = range_parts.changed_range(fields.get("election_ms", base_range), parts, given)
             fields["election_ms"] = checked(_ELECTION, changed)
         if parameters := self.table.parameters:
             pairs = [(name, values.get(f"{PARAMETERS}.{name}", old)) for name, old in parameters]
@@ -102,7 +102,7 @@ class Template:
 
     @cached_property
     def _named(self) -> NamedStrategy | None:
-        kept = beneath_rules(merge_layers(self._layers))
+        kept = underlying_strategy(merge_layers(self._layers))
         return named().get(str(kept.values[STRATEGY]) if kept else self.table.strategy)
 
     @cached_property
@@ -114,7 +114,7 @@ class Template:
         if self._named and self._named.widths:
             return None
         for key in range_parts.RANGES:
-            if key != _ELECTION and range_parts.deciding(merged, key):
+            if key != _ELECTION and range_parts.determining_parts(merged, key):
                 return None
-        base_range = range_parts.unchanged(merged.values, merged).election_ms
-        return _Election(merged, range_parts.deciding(merged, _ELECTION), base_range)
+        base_range = range_parts.base_ranges(merged.values, merged).election_ms
+        return _Election(merged, range_parts.determining_parts(merged, _ELECTION), base_range)

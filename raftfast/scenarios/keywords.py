@@ -54,10 +54,10 @@ def formulas_in_options(texts: Iterable[str]) -> list[str]:
     return [value for key, _, value in parts if key.strip() in _FORMULA_KEYS]
 
 
-def parameters_expanded(table: Any, formulas: Sequence[object] = ()) -> Any:
+def expand_parameters(table: Any, formulas: Sequence[object] = ()) -> Any:
     """Apply `as_parameter` to the keys of a table, or of each table in a list."""
     if isinstance(table, list):
-        return [parameters_expanded(entry, formulas) for entry in table]
+        return [expand_parameters(entry, formulas) for entry in table]
     if not isinstance(table, Mapping):
         return table
     formulas = [*formulas, *formulas_in(table)]
@@ -66,7 +66,7 @@ def parameters_expanded(table: Any, formulas: Sequence[object] = ()) -> Any:
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
     """Expand the parameters of the formulas, and apply `keyword_value`."""
-    expanded = parameters_expanded(keys, formulas)
+    expanded = expand_parameters(keys, formulas)
     values = {key: keyword_value(key, value) for key, value in expanded.items()}
     last = {settings.whole_key(key): key for key in values}
     for key in values:
@@ -96,7 +96,7 @@ def as_parameter(key: str, formulas: Iterable[object]) -> str:
     return f"{PARAMETERS}.{key}"
 
 
-def with_parameters(texts: Sequence[str], formulas: Sequence[object]) -> list[str]:
+def expand_option_parameters(texts: Sequence[str], formulas: Sequence[object]) -> list[str]:
     """Apply `as_parameter` to the key of each KEY=VALUE."""
     formulas = [*formulas, *formulas_in_options(texts)]
     parts = (text.partition("=") for text in texts)

@@ -193,7 +193,7 @@ def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
     parts = names[3:]
     shape = event_fields.shape_of(field)
     if shape is None or (parts and not shape.is_distribution):
-        raise InputError(event_fields.unknown_field(key), key=key, source=source)
+        raise InputError(event_fields.unknown_field_message(key), key=key, source=source)
     for part in reversed(parts):
         value = {part: value}
     yield field, in_numbers(field, plain(value))

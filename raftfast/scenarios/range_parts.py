@@ -51,14 +51,14 @@ def apply(merged: Given) -> Given:
     values = {key: value for key, value in merged.values.items() if key not in PART_KEYS}
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
-        if keys := deciding(merged, key):
-            bounds = range_of(unchanged(values, merged), key)
-            values[key] = changed(bounds, keys, merged)
+        if keys := determining_parts(merged, key):
+            bounds = range_of(base_ranges(values, merged), key)
+            values[key] = changed_range(bounds, keys, merged)
             rank[key] = merged.rank[keys[0]]
     return replace(merged, values=values, rank=rank)
 
 
-def deciding(merged: Given, key: str) -> list[str]:
+def determining_parts(merged: Given, key: str) -> list[str]:
     """Return the keys of the parts, at most two, that determine a range."""
     # Ignore parts from layers below the range itself. Merging removes most such parts, but not
     # if a setting in a higher layer has replaced the range.
@@ -72,7 +72,7 @@ def deciding(merged: Given, key: str) -> list[str]:
     return keys[:2]
 
 
-def unchanged(values: Mapping[str, object], merged: Given) -> Timeouts:
+def base_ranges(values: Mapping[str, object], merged: Given) -> Timeouts:
     """Return the ranges in `values` as they are before any parts are applied."""
     keys = [key for key in RANGES if key in values]
     ranges = {
@@ -81,7 +81,7 @@ def unchanged(values: Mapping[str, object], merged: Given) -> Timeouts:
     return Timeouts(**ranges)
 
 
-def changed(bounds: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
+def changed_range(bounds: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
     """Return the range that results from changing one or two parts of `bounds`."""
     parts = {PART_KEYS[key][1]: _number(key, merged) for key in keys}
     if len(parts) == 1 and "low" in parts:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _NAMED_MAX = 5
 
 
-class Rule(NamedTuple):
+class RoundTripLimit(NamedTuple):
     """An entry of round_trips.toml."""
 
     preset: str
@@ -57,26 +57,26 @@ class Rule(NamedTuple):
 class Excess(NamedTuple):
     """A round trip that reaches a preset's limit. Both times are in ms."""
 
-    limit: Rule
+    limit: RoundTripLimit
     round_trip_ms: float
     limit_ms: float
 
 
 @cache
-def rules_of(preset: str | None) -> tuple[Rule, ...]:
+def preset_limits(preset: str | None) -> tuple[RoundTripLimit, ...]:
     """Return a preset's limits, including the limits of the preset that it is based on."""
     if preset not in presets.names():
         return ()
     entries = presets.packaged_toml("round_trips.toml")["limit"]
-    direct = [Rule(**entry) for entry in entries if entry["preset"] == preset]
-    return (*direct, *rules_of(presets.base_of(preset)))
+    direct = [RoundTripLimit(**entry) for entry in entries if entry["preset"] == preset]
+    return (*direct, *preset_limits(presets.base_of(preset)))
 
 
-def rules_in(scenario: Scenario) -> tuple[Rule, ...]:
-    return rules_of(preset_of(scenario._resolved.given.layers))
+def scenario_limits(scenario: Scenario) -> tuple[RoundTripLimit, ...]:
+    return preset_limits(preset_of(scenario._resolved.given.layers))
 
 
-def excess_of(scenario: Simulated, limits: tuple[Rule, ...]) -> Excess | None:
+def find_excess(scenario: Simulated, limits: tuple[RoundTripLimit, ...]) -> Excess | None:
     """Return the shortest limit that the scenario's round trip reaches, if there is any."""
     if not limits:
         return None
@@ -214,7 +214,7 @@ def explanation(excess: Excess, scenario: Scenario) -> str:
 
 def stated_limit(preset: str) -> str | None:
     """Explain a preset's shortest limit at its default settings, or return None."""
-    limits = rules_of(preset)
+    limits = preset_limits(preset)
     if not limits:
         return None
     scenario = Scenario.preset(preset)
@@ -223,9 +223,9 @@ def stated_limit(preset: str) -> str | None:
     return f"{explanation(Excess(limit, limit_ms, limit_ms), scenario)} Source: {limit.source}."
 
 
-def warning_of(scenario: Scenario) -> str | None:
+def excess_warning(scenario: Scenario) -> str | None:
     """Return a warning if the real system would not work as simulated at this round trip."""
-    excess = excess_of(scenario, rules_in(scenario))
+    excess = find_excess(scenario, scenario_limits(scenario))
     if excess is None:
         return None
     write = " with its disk write" if excess.limit.write_ms(scenario) else ""
@@ -235,12 +235,12 @@ def warning_of(scenario: Scenario) -> str | None:
 
 def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
     """Warn once for each limit that a side reaches, and name the sides if there are several."""
-    groups: dict[Rule | None, dict[str, str]] = {}
+    groups: dict[RoundTripLimit | None, dict[str, str]] = {}
     for name, scenario in sides.items():
-        excess = excess_of(scenario, rules_in(scenario))
+        excess = find_excess(scenario, scenario_limits(scenario))
         step_down = step_down_warning(scenario)
         if excess is not None:
-            text = str(warning_of(scenario))
+            text = str(excess_warning(scenario))
             if step_down and excess.limit.key == "protocol.check_quorum_ms":
                 text += _how_to_measure(scenario)
                 step_down = None  # The preset's limit already covers this warning.

@@ -15,7 +15,7 @@ from .._util.error_messages import show
 from .._util.wording import joined
 from ..errors import InputError, Notice
 from ..rules import METHODS, ROLES, Rules
-from .code_contents import Contents, with_nested
+from .code_contents import Contents, walk_code
 
 _CALLED = (*METHODS, "timeout_ms")
 _TYPO_SIMILARITY = 0.85  # "onRequest" is a typo, but "my_request" and "timeout" are helpers.
@@ -94,7 +94,7 @@ def _likely_mistakes(rules: object, name: str) -> Iterator[str]:
 @lru_cache(maxsize=1024)
 def _invalid_roles(code: CodeType) -> list[tuple[int, str]]:
     """Return the line and the text of each invalid role that `me.role` is compared with."""
-    if not any("role" in part.co_names for part in with_nested(code)):
+    if not any("role" in part.co_names for part in walk_code(code)):
         return []
     try:
         lines, first_line = inspect.getsourcelines(code)

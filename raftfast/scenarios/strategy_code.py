@@ -182,7 +182,7 @@ def _unpickled_object(name: str, version: str, strategy: object, modules: dict[s
     return Code(name, version, strategy)
 
 
-def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
+def load_strategy(strategy: object) -> tuple[str, Mapping[str, Code]]:
     """Load a strategy. Return the value for the `strategy` key, and the code keyed by reference.
 
     `strategy` is a name, a formula, "FILE.py:Class", a class, an instance or a function. A
@@ -196,19 +196,19 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     elif match := CODE_FILE.fullmatch(strategy):
         path = match["path"]
         source = read_text(path, "a Python file", most_mib=MIB_MAX)
-        code = _from_source(path, source, match["name"] or "", beside(path, source))
+        code = _from_source(path, source, match["name"] or "", sibling_imports(path, source))
     else:
         return strategy, {}
     return code.reference, {code.reference: code}
 
 
-def all_loaded(strategies: Iterable[object]) -> tuple[list[str], dict[str, Code]]:
+def load_strategies(strategies: Iterable[object]) -> tuple[list[str], dict[str, Code]]:
     """Load the strategies of a sweep, and number the objects that share a name."""
     references = []
     codes: dict[str, Code] = {}
     times_used: Counter[str] = Counter()
     for strategy in strategies:
-        reference, loaded_codes = loaded(strategy)
+        reference, loaded_codes = load_strategy(strategy)
         for code in loaded_codes.values():
             times_used[code.name] += 1
             numbered = code
@@ -242,7 +242,7 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
         with importing(imports, os.path.dirname(os.path.abspath(path))):
             exec(compile(source, path, "exec", dont_inherit=True), vars(module))
     except (Exception, SystemExit) as error:
-        raise callbacks.failure(error, path, "while the file was loaded") from error
+        raise callbacks.user_code_error(error, path, "while the file was loaded") from error
     if name not in vars(module):
         classes = [
             f"{path}:{key}" for key, value in vars(module).items() if _is_strategy(key, value)
@@ -267,7 +267,7 @@ def _is_strategy(name: str, value: object) -> bool:
     return inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",)
 
 
-def beside(path: str, source: str) -> Imports:
+def sibling_imports(path: str, source: str) -> Imports:
     """Return the modules in a file's folder that the file imports, directly or through others."""
     folder = Path(os.path.abspath(path)).parent
     modules: dict[str, tuple[str, str]] = {}

@@ -91,7 +91,7 @@ def policy(
     return replace(masks, redraw_on=redraw_on, restart_on=restart_on)
 
 
-def with_events(
+def replace_events(
     timers: TimersConfig,
     restart_on: Iterable[str] | None,
     redraw_on: Iterable[str] | None,

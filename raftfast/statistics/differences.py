@@ -30,7 +30,7 @@ ALPHA = 0.05
 """The default probability that an interval misses the true value."""
 
 
-def z_of(alpha: float) -> float:
+def critical_z(alpha: float) -> float:
     """Return the half-width, in standard errors, of a two-sided interval with level 1 - alpha."""
     return Z if alpha == ALPHA else -NormalDist().inv_cdf(alpha / 2)
 
@@ -158,7 +158,7 @@ def between_extremes(
 def count_difference(hits: tuple[int, int], sizes: tuple[int, int], alpha: float) -> Difference:
     """Return the unpaired `rate_difference`, given the numbers of hits and of trials."""
     before, after = hits[0] / sizes[0], hits[1] / sizes[1]
-    interval = newcombe(hits, sizes, z_of(alpha))
+    interval = newcombe(hits, sizes, critical_z(alpha))
     p = p_of_interval(lambda z: newcombe(hits, sizes, z))
     testable = 0 < sum(hits) < sum(sizes)
     ratio = quotient(after, before)
@@ -184,7 +184,7 @@ def bursty_rate_difference(
     def interval(z: float) -> tuple[float, float]:
         return newcombe(hits, sizes, z * widening)
 
-    return replace(difference, ci95=interval(z_of(alpha)), p=p_of_interval(interval))
+    return replace(difference, ci95=interval(critical_z(alpha)), p=p_of_interval(interval))
 
 
 def burst_factor(reference: NDArray[np.bool_], other: NDArray[np.bool_]) -> float:
@@ -220,7 +220,7 @@ def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Differen
     discordant = ups + downs
     z = abs(ups - downs) / math.sqrt(discordant) if discordant else 0.0
     p = 2 * float(special.ndtr(-z))
-    interval = tango(ups, downs, trials, z_of(alpha))
+    interval = tango(ups, downs, trials, critical_z(alpha))
     return Difference(0.0, difference, difference, interval, p, testable=discordant > 0)
 
 

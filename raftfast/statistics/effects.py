@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .._util.array_types import Floats
-from .differences import ALPHA, UNKNOWN, Ends, z_of
+from .differences import ALPHA, UNKNOWN, Ends, critical_z
 
 VALUES_MAX = 1000
 """The maximum number of values that a key may take in a grid with gaps. With more values,
@@ -73,7 +73,7 @@ class Levels:
         high = int(last_first[np.argmax(self.means[last_first])])
         difference = float(self.means[high] - self.means[low])
         pairs = max(1, known_levels.size * (known_levels.size - 1) // 2)
-        z = z_of(ALPHA / (tests * pairs))
+        z = critical_z(ALPHA / (tests * pairs))
         above = self.means[known_levels] - self.means[low] + z * self._errors(low)[known_levels]
         below = self.means[high] - self.means[known_levels] + z * self._errors(high)[known_levels]
         lower = difference - z * self._errors(low)[high]

@@ -64,7 +64,7 @@ def tally(name: str, trials: Any, above: Count, censored_above: Count) -> Tally:
     return Tally(seen, seen - open_hits, seen + open_misses, trials)
 
 
-def entry_of(estimate: Estimate) -> dict[str, Any]:
+def rate_entry(estimate: Estimate) -> dict[str, Any]:
     """Return an entry of "rates" in a summary. An unknown value adds the key "at_least"."""
     interval = None if estimate.low is None else list(estimate.ends)
     entry = {"value": estimate.value, "ci95": interval}

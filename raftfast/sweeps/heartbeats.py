@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..scenarios.caveats import rounded_heartbeat
+from ..scenarios.caveats import tick_caveats
 from .specs.spec import Spec
 
 
@@ -12,6 +12,6 @@ def rounding_notes(spec: Spec) -> list[str]:
         return []
     for point in spec.distinct_points("timeouts"):
         timeouts = spec.table("timeouts", point)
-        if any(rounded_heartbeat(timeouts, {})):  # A whole scenario is slower to build.
-            return list(rounded_heartbeat(timeouts, spec.scenario(point).declared_settings))
+        if any(tick_caveats(timeouts, {})):  # A whole scenario is slower to build.
+            return list(tick_caveats(timeouts, spec.scenario(point).declared_settings))
     return []

@@ -128,7 +128,7 @@ class SweepSession:
         """Compute what is missing. After Ctrl-C, the error message reports how much was stored."""
         self._run_trials()
         if (stall_options := self.store.meta.stalls()) is not None:
-            from .stall_figures import complete
+            from .stall_metrics import complete
 
             with _resumable(self.store, self._stored_stall_metrics, self.points):
                 complete(self.store, stall_options, self.workers, self._report_stalls)

@@ -12,7 +12,7 @@ from typing import Any
 
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import is_command, naming_arguments, warn_unused
-from .._util.error_messages import Origin, refuse_given
+from .._util.error_messages import Origin, reject_arguments
 from .._util.files import whole_file
 from .._util.outputs import declared_output
 from .._util.units import MONTH_DAYS
@@ -20,11 +20,11 @@ from .._util.wording import counted
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
 from ..scenarios.description import blaming
-from ..scenarios.keywords import as_overrides, with_parameters
+from ..scenarios.keywords import as_overrides, expand_option_parameters
 from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.preset import full_name, names
 from ..scenarios.scenario import Scenario, description_of
-from ..scenarios.strategy_code import Code, loaded
+from ..scenarios.strategy_code import Code, load_strategy
 from . import places
 from .clusters.cluster_files import SINCE_DAYS
 from .inputs import TunedCluster, cluster_from_scenario, read_inputs
@@ -113,11 +113,11 @@ def tune(
     _check_arguments(since_days, place, overrides)
     preset = preset and full_name(preset)
     user_overrides = [f"clients.lease={clients}"] if clients else []
-    user_overrides += with_parameters(overrides, [strategy])
-    refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
+    user_overrides += expand_option_parameters(overrides, [strategy])
+    reject_arguments("does not apply, because tune chooses its own", trials=keys.get("trials"))
     is_unused = not prometheus and since_days != SINCE_DAYS and not is_command()
     warn_unused("applies only to prometheus", since_days=since_days if is_unused else None)
-    name, codes = (None, {}) if strategy is None else loaded(strategy)
+    name, codes = (None, {}) if strategy is None else load_strategy(strategy)
     user_overrides += as_overrides(keys if name is None else {**keys, "strategy": name}, name)
     overrides = [key for text in user_overrides for key in _expand_pd_lease(text)]
     from_overrides(overrides if keys else ())  # Report a mistyped keyword argument early.

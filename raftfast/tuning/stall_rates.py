@@ -23,7 +23,7 @@ TAIL_FACTOR = 3
 stall. A much shorter stall may have a different cause."""
 
 
-def of_cluster(data: ClusterData) -> StallRate:
+def estimate_stall_rate(data: ClusterData) -> StallRate:
     """Return the rate of the stalls in a cluster's logs, extrapolated beyond the longest stall.
 
     The rate is never lower than the observed rate. For long stalls, the rate follows a Pareto

@@ -10,7 +10,7 @@ import pytest
 from raftfast import InputError, check, compare, history, run
 from raftfast.checks.checklist import template
 from raftfast.readers.election_times import ElectionTimes
-from raftfast.readers.file_names import with_file_names
+from raftfast.readers.file_names import name_after_files
 from raftfast.readers.method import Method
 
 from ..support.benchmark_files import TOOLS, go, write_run
@@ -96,7 +96,7 @@ def test_a_baseline_of_pooled_files_is_still_compared_and_heals_when_saved():
 )
 def test_a_nameless_benchmark_is_named_after_its_path(paths, names):
     times = ElectionTimes([1.0], method=Method(tool="criterion"))
-    files = with_file_names({path: {"": times} for path in paths.split()})
+    files = name_after_files({path: {"": times} for path in paths.split()})
     assert [name for benchmarks in files.values() for name in benchmarks] == names
 
 

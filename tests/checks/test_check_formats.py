@@ -427,5 +427,8 @@ def test_the_json_has_the_share_of_measured_elections_without_a_leader(tmp_path)
 
 def test_an_error_without_any_file_is_annotated_without_a_place(tmp_path):
     error = InputError("is wrong", key="--threshold")
-    assert key_lines.of_error(error, str(tmp_path / "absent.toml")) is None
-    assert key_lines.of_error(InputError("is wrong", line=3), str(tmp_path / "absent.toml")) is None
+    assert key_lines.locate_error(error, str(tmp_path / "absent.toml")) is None
+    assert (
+        key_lines.locate_error(InputError("is wrong", line=3), str(tmp_path / "absent.toml"))
+        is None
+    )

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from raftfast import Scenario, check
-from raftfast.scenarios.corrections import corrected_rules
+from raftfast.scenarios.corrections import behaviour_corrections
 
 from ..support.checks import Folder
 
@@ -70,15 +70,15 @@ def test_a_breach_names_a_corrected_rule_that_can_have_caused_it(here, version, 
     [("0.5.0", "etcd-3.5", True), ("0.5.0", "etcd-3.4", False), ("0.6.0", "etcd-3.5", False)],
 )
 def test_the_corrected_pre_votes_are_named_only_for_scenarios_with_them(version, preset, is_named):
-    rules = corrected_rules(Scenario.preset(preset), version)
+    rules = behaviour_corrections(Scenario.preset(preset), version)
     assert any(rule.startswith("pre-votes") for rule in rules) == is_named
 
 
 def test_the_corrected_count_of_messages_is_named_only_where_it_changed():
     keys = ["scenario.kind=cold-start", "protocol.pre_vote=off", "node.persist_ms=100"]
     changed = Scenario.preset("tikv", keys)
-    assert any(corrected_rules(changed, "0.6.0", "messages.mean"))
-    assert not any(corrected_rules(changed, "0.6.0", "election_ms.p99"))
-    assert not any(corrected_rules(changed, "0.7.0"))
+    assert any(behaviour_corrections(changed, "0.6.0", "messages.mean"))
+    assert not any(behaviour_corrections(changed, "0.6.0", "election_ms.p99"))
+    assert not any(behaviour_corrections(changed, "0.7.0"))
     for other in (Scenario.preset("etcd-3.5", keys), Scenario.preset("tikv", keys[1:])):
-        assert not any(corrected_rules(other, "0.6.0"))
+        assert not any(behaviour_corrections(other, "0.6.0"))

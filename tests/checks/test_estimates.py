@@ -25,7 +25,7 @@ from raftfast.statistics.columns import TIMES
 from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.intervals import PERCENTILES
 
-from ..support.command import in_own_process, raftfast as command
+from ..support.command import in_subprocess, raftfast as command
 
 SCENARIOS = {
     "complete": {},
@@ -139,7 +139,7 @@ def test_throughput_is_the_median_turn_with_an_interval_of_order_statistics(monk
 
 
 @pytest.mark.slow
-@in_own_process
+@in_subprocess
 def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
     stop = {"on": "duration", "duration_ms": 1e9}
     os.environ["RAFTFAST_EVERY_EVENT"] = "1"  # A shortcut would end the trial at once.

@@ -105,7 +105,7 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
     for block in BLOCK.finditer(guide):
         section = re.findall(r"^##+ (.*)", guide[: block.start()], re.M)[-1]
         if block[2] != "bash":
-            assert session.renew(block) == block[0]
+            assert session.update(block) == block[0]
         elif section != NEEDS_SERVERS:
             done = bash(block[3], Path.cwd(), tools)
             code, output = EXPECTED[section]

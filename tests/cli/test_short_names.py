@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 import raftfast as api
-from raftfast.comparisons.elections import CHANGES, OF_INCIDENTS
+from raftfast.comparisons.elections import CHANGES, INCIDENT_RATES
 from raftfast.scenarios import preset, settings
 from raftfast.scenarios.schema import KEYS
 from raftfast.scenarios.short_keys import full_key
@@ -108,7 +108,7 @@ def test_no_new_key_or_setting_takes_a_short_name_away():
 
 
 def test_every_rate_has_a_short_name():
-    for rate in (*(f"rate.{name}" for name in RATES), CHANGES, *OF_INCIDENTS):
+    for rate in (*(f"rate.{name}" for name in RATES), CHANGES, *INCIDENT_RATES):
         assert full_metric(rate.removeprefix("rate.")) == rate
 
 

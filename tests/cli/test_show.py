@@ -13,7 +13,7 @@ from raftfast._util import wording
 from raftfast._util.printable import markdown_text
 from raftfast.cli import progress
 from raftfast.output.formats import table
-from raftfast.output.reports import words as show
+from raftfast.output.reports import descriptions as show
 from raftfast.output.reports.document import Chart, Listing
 
 WORDS = st.lists(

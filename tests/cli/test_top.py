@@ -11,9 +11,9 @@ import pytest
 
 from raftfast.output.formats.table import text
 from raftfast.output.reports.best_points import sections
+from raftfast.output.reports.descriptions import WIDTH
 from raftfast.output.reports.document import Document, Report
 from raftfast.output.reports.sweep_facts import facts
-from raftfast.output.reports.words import WIDTH
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, best_points
 from raftfast.sweeps.runner import sweep
 

@@ -18,7 +18,7 @@ from raftfast.comparisons.result import Compared, PairwiseResult, Side, judged
 from raftfast.statistics.corrections import holm
 from raftfast.statistics.differences import Difference
 
-from ..support.command import in_own_process
+from ..support.command import in_subprocess
 from ..support.time_limits import PATIENCE_S
 
 PAPER = Scenario.from_dict({"name": "paper"})
@@ -297,7 +297,7 @@ def test_results_and_errors_of_another_thread_are_returned():
 
 
 @pytest.mark.slow
-@in_own_process
+@in_subprocess
 def test_an_interrupt_does_not_wait_for_another_thread():
     stopped = threading.Event()
 

@@ -8,7 +8,7 @@ from statistics import fmean
 
 import pytest
 
-from raftfast._util.arguments import naming
+from raftfast._util.arguments import running_command
 from raftfast.comparisons.metric_rows import Differences
 from raftfast.comparisons.result import Compared, judged
 from raftfast.comparisons.sweep_points import averages, compare_points
@@ -64,7 +64,7 @@ def test_many_groups_have_only_their_averages() -> None:
     keys = {**SPEC["sweep"], "network.loss": [0.0, 0.1, 0.2, 0.3, 0.4]}
     with sweep({**SPEC, "trials": 20, "sweep": keys}, jobs=1, executor="threads") as result:
         report = ComparisonReport(compare_points(result, KEY), "small")
-    with naming({}):
+    with running_command():
         lines = table.text(report).splitlines()
     assert "To see each of the 15 groups, use --format csv or json." in lines
     assert len(lines) < 50

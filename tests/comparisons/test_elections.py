@@ -9,7 +9,7 @@ import scipy.stats
 import raftfast
 from raftfast.comparisons.election_differences import election_difference
 from raftfast.comparisons.election_files import joined_elections
-from raftfast.comparisons.election_rows import compare_benchmarks, is_clear
+from raftfast.comparisons.election_rows import compare_benchmarks, has_overall_verdicts
 from raftfast.comparisons.elections import (
     CENSORED,
     Elections,
@@ -66,7 +66,7 @@ def test_p_values_are_corrected_for_the_pairs_and_the_looks():
     (found,) = compare_benchmarks([sides], ["base"], 0.02)
     assert [x.name for x in found.sides] == ["base", "near", "far"]
     assert (found.correction, found.tests, found.looks, found.band) == ("holm", 2, 3, 0.02)
-    assert [x.trials for x in found.pairs] == [30, 40] and not is_clear(found)
+    assert [x.trials for x in found.pairs] == [30, 40] and not has_overall_verdicts(found)
     far = next(row for row in found.pairs[1].rows if row.metric.endswith("mean"))
     assert far.p_corrected / far.p == pytest.approx(3 * 12)  # It is the smallest p of 12 rows.
     median = found.pairs[1].rows[0]
@@ -97,7 +97,7 @@ def test_the_first_row_is_the_overall_verdict(failed, are_means, metrics):
     sides = dict(zip("ab", map(Elections, samples, are_means), strict=True))
     (found,) = compare_benchmarks([sides], ["a"], 0.01)
     assert [row.metric.partition(".")[2] for row in found.pairs[0].rows] == metrics.split()
-    assert is_clear(found) == (metrics != "mean")
+    assert has_overall_verdicts(found) == (metrics != "mean")
 
 
 def test_times_beyond_the_limit_are_distinguished_from_leaderless_elections():

@@ -11,7 +11,7 @@ import pytest
 import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
-from raftfast.comparisons.prices import _dominators, beats
+from raftfast.comparisons.prices import _dominators, dominates
 from raftfast.scenarios import strategy_catalog
 
 from ..conftest import HAS_COMPILED
@@ -180,7 +180,7 @@ def test_the_most_available_strategy_comes_first():
     ],
 )
 def test_a_side_wins_only_beyond_the_margins_for_failover_and_elections(costs, wins):
-    assert beats(costs, (100, 10)) == wins
+    assert dominates(costs, (100, 10)) == wins
 
 
 def test_a_side_that_never_replaces_a_leader_beats_nobody():

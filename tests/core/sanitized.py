@@ -25,7 +25,7 @@ from ..support import rules, shortcut_scenarios, shortcuts
 from ..support.columns import columns
 from ..support.examples import SEED, examples
 from ..support.scenarios import scenarios
-from . import test_holds, test_quiet_code
+from . import test_holds, test_skipping_with_code
 
 EXAMPLES = examples(6)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
@@ -77,7 +77,7 @@ def test_clusters_that_run_for_long(generator) -> None:
 def test_rules_and_classes_beside_skipped_heartbeats() -> None:
     for seed in range(2 * EXAMPLES):
         with suppress(InputError):  # A strategy may return an invalid timeout.
-            run(test_quiet_code.random_scenario(seed), 1)
+            run(test_skipping_with_code.random_scenario(seed), 1)
 
 
 def test_events_that_overlap() -> None:

@@ -96,7 +96,7 @@ class Servers:
         text += f", log {raft.log[i]}" * (raft.log[i] > 0)
         if role != constants.ROLE_FOLLOWER:
             text += f", votes {raft.votes_granted[i]}"
-            text += f", denials {raft.votes_refused[i]}" * (raft.votes_refused[i] > 0)
+            text += f", denials {raft.votes_denied[i]}" * (raft.votes_denied[i] > 0)
         return text
 
     def set_state(self, line: str) -> None:

@@ -16,7 +16,7 @@ from raftfast.harness.api import is_decided
 from raftfast.harness.arguments import round_sizes
 from raftfast.harness.report import FailoversReport
 from raftfast.harness.times_file import writing
-from raftfast.readers.method import Method, comments_of
+from raftfast.readers.method import Method, header_comments
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -153,7 +153,7 @@ def test_repeated_looks_keep_the_rate_of_false_alarms():
 
 def test_the_reference_is_the_first_variant_even_if_its_rows_come_later(tmp_path):
     method = Method(servers=3, fault="kill")
-    comments = "".join(f"# {x}\n" for x in comments_of("s", method, ["old", "new"]))
+    comments = "".join(f"# {x}\n" for x in header_comments("s", method, ["old", "new"]))
     (tmp_path / "t.csv").write_text(
         comments + "election_ms,variant\n" + "100,new\n200,old\n" * 20, "utf-8"
     )

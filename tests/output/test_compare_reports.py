@@ -16,7 +16,7 @@ from raftfast.output.reports.benchmarks import BenchmarksReport
 from raftfast.output.reports.comparison import ComparisonReport
 from raftfast.output.reports.elections import FilesReport
 from raftfast.output.reports.fit import FitReport
-from raftfast.output.reports.prices import trade_off_section
+from raftfast.output.reports.trade_offs import trade_off_section
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample

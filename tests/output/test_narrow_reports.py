@@ -8,7 +8,7 @@ from functools import cache
 import pytest
 
 import raftfast
-from raftfast._util.arguments import naming
+from raftfast._util.arguments import running_command
 from raftfast._util.wording import shorten
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
@@ -126,7 +126,7 @@ def test_a_long_name_gets_its_own_line(monkeypatch):
 
 def test_only_a_command_prints_hints_and_only_two_lines_of_them(monkeypatch):
     items = ["answer", Hint("first"), Hint("long " * 20), "warning", Hint("second"), Hint("third")]
-    with naming({}):
+    with running_command():
         assert lines_of(items, 80, monkeypatch) == ["answer", "first", "warning", "second"]
     assert lines_of(items, 80, monkeypatch) == ["answer", "warning"]
     assert "first" not in fragment(Listing(lambda _: items))

@@ -7,7 +7,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.output.reports.words import describe
+from raftfast.output.reports.descriptions import describe
 from raftfast.runs.timeout_samples import follower_timeouts
 from raftfast.scenarios import preset
 

@@ -8,7 +8,7 @@ import pytest
 from raftfast import InputError
 from raftfast.comparisons.election_files import read_files
 from raftfast.errors import Notice
-from raftfast.readers.method import UNSTATED, Method, comments_of, methods_in
+from raftfast.readers.method import UNSTATED, Method, header_comments, methods_in
 
 PAUSES = Method(servers=101, fault="pause", stall_ms=(0.5, 1234.5678), looks=2)
 
@@ -19,7 +19,7 @@ def read(tmp_path, *lines, **options):
 
 
 def comments(method):
-    return [f"# {line}" for line in comments_of("etcd", method)]
+    return [f"# {line}" for line in header_comments("etcd", method)]
 
 
 def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):

@@ -6,7 +6,7 @@ import pytest
 
 from raftfast import Scenario
 from raftfast.runs.distribution_table import DistributionTable, median
-from raftfast.scenarios.distributions import Distribution, share_above
+from raftfast.scenarios.distributions import Distribution, fraction_above
 
 SAMPLES = Distribution("samples", (), plus_ms=1, values_ms=(9, 2, 4, 7, 1))
 BEYOND_SIGMA = 0.158655254
@@ -41,7 +41,7 @@ def test_a_lower_truncation_accounts_for_the_constant_offset():
 )
 def test_shares_and_medians_follow_the_definitions(spec, ms, share, median_ms):
     distribution = parsed(spec)
-    found = share_above(distribution, ms), median(distribution)
+    found = fraction_above(distribution, ms), median(distribution)
     assert found == pytest.approx((share, median_ms), abs=2e-6)
 
 
@@ -51,7 +51,7 @@ def test_truncation_keeps_the_longer_samples_and_reweights_a_mixture():
     assert table.pool == [9e6, 4e6, 7e6]
     table = DistributionTable()
     table.add(SAMPLES, 5)
-    assert (table.pool, share_above(SAMPLES, 5)) == ([9e6, 7e6], 0.4)
+    assert (table.pool, fraction_above(SAMPLES, 5)) == ([9e6, 7e6], 0.4)
     mixture = {"mixture": [[0.5, 1], [0.1, 9], [0.4, {"uniform": [0, 8]}]], "plus": 1}
     table.add(parsed(mixture), 3)
     assert table.pool[2:] == pytest.approx([0.1 / (0.1 + 0.4 * 0.75), 1])

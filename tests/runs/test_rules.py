@@ -15,7 +15,7 @@ import raftfast
 from raftfast import InputError, Notice, Rules, Scenario
 from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
-from raftfast.scenarios.corrections import corrected_rules
+from raftfast.scenarios.corrections import behaviour_corrections
 from raftfast.scenarios.named_strategies import named
 
 from ..support import rules
@@ -304,7 +304,7 @@ def test_an_instance_that_cannot_be_copied_is_shared_with_a_warning():
 
 def test_only_the_corrected_uses_of_rules_are_flagged():
     def corrections(scenario, strategy, version="0.9.0"):
-        return list(corrected_rules(Scenario.of(scenario, strategy=strategy), version))
+        return list(behaviour_corrections(Scenario.of(scenario, strategy=strategy), version))
 
     slots = {"timeouts.strategy": "slots"}
     assert "gets a copy" in corrections({}, Hesitant())[0]

@@ -4,7 +4,7 @@ import pytest
 
 import raftfast
 from raftfast.output.reports.run import RunReport
-from raftfast.runs.stable_leaders import without_quorum
+from raftfast.runs.stable_leaders import count_without_quorum
 
 SPLIT = {"do": "partition", "groups": [[0], [1]], "at_ms": 3000}
 CRASH = {"do": "crash", "who": "leader", "at_ms": 2000}
@@ -23,6 +23,6 @@ CRASH = {"do": "crash", "who": "leader", "at_ms": 2000}
 def test_only_an_outage_after_the_last_election_counts(events, count):
     keys = {"cluster.nodes": 3, "stop": {"on": "stable", "stable_ms": 4000}}
     result = raftfast.run({**keys, "scenario.event": events}, 5, jobs=1)
-    assert without_quorum(result) == count
+    assert count_without_quorum(result) == count
     summary = " ".join(RunReport(result).document().sections[0])
     assert ("in every trial the stable leader had no quorum" in summary) == bool(count)

@@ -7,8 +7,14 @@ from raftfast import InputError, Scenario
 from raftfast.core import constants as c
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run.bursts import Bursts
-from raftfast.runs.long_run.expectation import failover_figures, margin, with_interval
-from raftfast.runs.long_run.stalls import StallRate, of_scenario, own_stalls, stall_event, steady
+from raftfast.runs.long_run.expectation import failover_metrics, interval_fields, margin
+from raftfast.runs.long_run.stalls import (
+    StallRate,
+    scenario_stall_rates,
+    stall_event,
+    stall_tables,
+    steady,
+)
 
 # Eight stalls a day, of 0 to 800 ms.
 EVEN = StallRate("isolate", lambda ms: max(0.0, 8 - ms / 100))
@@ -30,23 +36,25 @@ def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
     once = {"do": "pause", "who": "leader", "at_ms": 5, "for_ms": 9}
     others = [{**stall, "who": 0}, {**stall, "do": "crash"}, once]
     scenario = steady(Scenario.from_dict({"scenario.writes_per_s": 7}), others + stalls, 1000)
-    assert own_stalls(scenario) == stalls
-    assert [(x.per_day(299), x.per_day(300)) for x in of_scenario(scenario)] == [(4, 0)] * 3
+    assert stall_tables(scenario) == stalls
+    assert [(x.per_day(299), x.per_day(300)) for x in scenario_stall_rates(scenario)] == [
+        (4, 0)
+    ] * 3
     assert scenario.scenario.writes_per_s == 7
     without = steady(scenario, others, 1000)
     assert without.scenario.writes_per_s == 0
     with pytest.raises(InputError, match="has no stalls"):
-        own_stalls(without)
+        stall_tables(without)
 
 
 def test_an_interval_uses_student_s_t_and_never_begins_below_zero():
     assert margin(np.array([1.0, 3, 5, 7, 9])) == pytest.approx(2.776 * 2**0.5, rel=0.003)
-    assert with_interval("x", 1, -2, 4) == {"x": 1, "x_ci95_low": 0, "x_ci95_high": 4}
+    assert interval_fields("x", 1, -2, 4) == {"x": 1, "x_ci95_low": 0, "x_ci95_high": 4}
 
 
 def test_failovers_have_a_mean_a_slowest_tenth_and_a_percentile():
     """The trials have means of 498.5 to 502.5 ms."""
-    found = failover_figures([np.arange(first, 1001.0, 5) for first in range(1, 6)])
+    found = failover_metrics([np.arange(first, 1001.0, 5) for first in range(1, 6)])
     names = "failover_ms", "failover_tail_ms", "failover_p99_ms", "failover_ms_ci95_high"
     expected = 500.5, 950.5, 990.01, 500.5 + 2.776 * 0.5**0.5
     assert [found[name] for name in names] == pytest.approx(expected, abs=0.01)

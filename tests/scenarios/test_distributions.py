@@ -11,7 +11,7 @@ from hypothesis import example, given, settings, strategies as st
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
-from raftfast.scenarios.distributions import Distribution, parse, share_above
+from raftfast.scenarios.distributions import Distribution, fraction_above, parse
 
 from ..support.examples import examples
 
@@ -81,7 +81,7 @@ def test_negative_zero_is_zero() -> None:
 def test_two_percentiles_define_a_lognormal(text: str, shares: dict[float, float]) -> None:
     read = parsed(tomllib.loads(f"value = {text}")["value"])
     assert read.kind == "lognormal"
-    assert {ms: share_above(read, ms) for ms in shares} == pytest.approx(shares, rel=1e-9)
+    assert {ms: fraction_above(read, ms) for ms in shares} == pytest.approx(shares, rel=1e-9)
 
 
 def test_mixtures_can_be_nested(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from raftfast import Scenario
-from raftfast.scenarios.event_warnings import added_partitions
+from raftfast.scenarios.event_warnings import cumulative_partition_warnings
 
 Table = dict[str, Any]
 
@@ -50,7 +50,7 @@ APART = {
 
 def warnings_of(events: list[Table]) -> list[str]:
     tables = {"scenario": {"kind": "steady", "event": events}, "stop": {"duration_ms": 3000}}
-    return list(added_partitions(Scenario.from_dict(tables)))
+    return list(cumulative_partition_warnings(Scenario.from_dict(tables)))
 
 
 @pytest.mark.parametrize("name", ADD_UP)

@@ -253,10 +253,10 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             if cell is not None and row["metric"] not in metrics.AGAINST:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
-    table = SideTables(report.answer, report.compared.pairs, 80).values()[0]
+    table = SideTables(report.summary, report.compared.pairs, 80).values()[0]
     for name, *cells in table.rows:
         for metric, cell in zip(
-            report.answer.sides(report.compared.pairs).metrics, cells, strict=True
+            report.summary.sides(report.compared.pairs).metrics, cells, strict=True
         ):
             if cell.startswith(">"):  # Censored trials leave only a lower bound.
                 assert of_run(*summaries[name], metric) is None

@@ -24,7 +24,7 @@ LIMITS_MS = {
     "rabbitmq-ra": 101,
     "vault": 2500,
 }
-LIMITED = [name for name in preset.names() if round_trips.rules_of(name)]
+LIMITED = [name for name in preset.names() if round_trips.preset_limits(name)]
 TOO_LONG = "too long for th"
 
 
@@ -33,11 +33,11 @@ def at(name, round_trip_ms):
 
 
 def limit_ms(name):
-    return min(rule.limit_ms(Scenario.preset(name)) for rule in round_trips.rules_of(name))
+    return min(rule.limit_ms(Scenario.preset(name)) for rule in round_trips.preset_limits(name))
 
 
 def test_no_preset_warns_at_its_own_latency():
-    assert [x for x in preset.names() if round_trips.warning_of(Scenario.preset(x))] == []
+    assert [x for x in preset.names() if round_trips.excess_warning(Scenario.preset(x))] == []
 
 
 def test_the_limits_are_those_of_the_sources():
@@ -46,9 +46,9 @@ def test_the_limits_are_those_of_the_sources():
 
 @pytest.mark.parametrize("name", LIMITED)
 def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name):
-    assert round_trips.warning_of(at(name, 0.99 * limit_ms(name))) is None
+    assert round_trips.excess_warning(at(name, 0.99 * limit_ms(name))) is None
     beyond = at(name, 1.01 * limit_ms(name))
-    warning = round_trips.warning_of(beyond)
+    warning = round_trips.excess_warning(beyond)
     assert TOO_LONG in warning
     if "To avoid it" not in warning:
         assert name.startswith(("braft", "rabbitmq"))
@@ -57,19 +57,19 @@ def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name
     raised = {setting: 2 * beyond.settings[setting]}
     # The system requires some of its other settings to be at least as long.
     raised |= {x: 2 * ms for x, ms in beyond.settings.items() if ms > beyond.settings[setting]}
-    assert round_trips.warning_of(beyond.replace(**raised)) is None
+    assert round_trips.excess_warning(beyond.replace(**raised)) is None
 
 
 @pytest.mark.parametrize(("round_trip_ms", "warns"), [(990, False), (1200, True)])
 def test_a_long_election_timeout_does_not_lift_the_limit_on_connecting(round_trip_ms, warns):
     scenario = at("jraft", round_trip_ms).replace(electionTimeoutMs=10_000)
-    assert ("rpcConnectTimeoutMs" in (round_trips.warning_of(scenario) or "")) is warns
+    assert ("rpcConnectTimeoutMs" in (round_trips.excess_warning(scenario) or "")) is warns
 
 
 @pytest.mark.parametrize(("name", "warns"), [("openraft", False), ("openraft-0.9.9", True)])
 def test_only_the_older_openraft_counts_a_write_as_a_part_of_the_round_trip(name, warns):
     scenario = at(name, 30).replace(node={"persist_ms": 30})
-    assert bool(round_trips.warning_of(scenario)) is warns
+    assert bool(round_trips.excess_warning(scenario)) is warns
 
 
 @pytest.mark.parametrize(("far", "warns"), [([3, 4], False), ([2, 3, 4], True)])
@@ -81,7 +81,7 @@ def test_only_the_nearest_majority_of_a_possible_leader_counts(tmp_path, far, wa
     scenario = Scenario.preset("nomad").replace(
         nodes=5, matrix_ms=str(tmp_path / "ms.csv"), cluster={"witnesses": [3, 4]}
     )
-    assert bool(round_trips.warning_of(scenario)) is warns
+    assert bool(round_trips.excess_warning(scenario)) is warns
 
 
 def test_python_warns_once_and_the_result_stays():
@@ -120,7 +120,7 @@ def test_the_advice_of_tune_keeps_a_margin(rough_rates, name):
         warnings.simplefilter("ignore", raftfast.Notice)
         advice = raftfast.tune(scenario, stalls_per_day=1, stall_ms=(50, 100))
     advised = scenario.replace(**advice.best.settings)
-    for rule in round_trips.rules_of(name):
+    for rule in round_trips.preset_limits(name):
         assert rule.limit_ms(advised) >= 1.6 * limit_ms(name)
 
 

@@ -10,14 +10,14 @@ from scipy import optimize, stats
 import raftfast
 
 from ..support.answer_inputs import ROUNDS, SERIES_MS, SPECS, TIMES_MS
-from ..support.answers import ANSWERS, stored_figures
+from ..support.answers import ANSWERS, pinned_values
 
 Z = stats.norm.ppf(0.975)
 
 
 def pinned(case, start=""):
     """Return the stored values of a case whose names begin with `start`, without that start."""
-    values = stored_figures(ANSWERS / f"{case}.txt")
+    values = pinned_values(ANSWERS / f"{case}.txt")
     return {name.removeprefix(start): x for name, x in values.items() if name.startswith(start)}
 
 

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from raftfast.readers.run_summary import ABSENT, RunSummary
-from raftfast.statistics.benchmark_runs import RunTimes, change_of, judge, values_ms
+from raftfast.statistics.benchmark_runs import RunTimes, judge, judge_change, values_ms
 from raftfast.statistics.breaches import Limit
 
 UPPER, LOWER = Limit(0.0, 1.25), Limit(0.0, 0.75, is_upper=False)
@@ -79,7 +79,7 @@ def test_two_runs_with_like_iterations_suffice(like, is_breached):
     ],
 )
 def test_a_change_is_judged_in_both_directions(new_ms, verdict):
-    assert change_of(runs(10, 11, 12), runs(*new_ms), "min").verdict == verdict
+    assert judge_change(runs(10, 11, 12), runs(*new_ms), "min").verdict == verdict
 
 
 @pytest.mark.parametrize(

@@ -46,7 +46,7 @@ def assert_pinned(path):
     lines = path.read_text("utf-8").splitlines()
     head = [line for line in lines if line.startswith(("#", "$ "))]
     values = output_values([line[2:] for line in head if line.startswith("$ ")])
-    stored = stored_figures(path)
+    stored = pinned_values(path)
     if os.environ.get("RAFTFAST_REWRITE"):
         # Keep the stored digits of an equal value, so that the diff shows only real changes.
         kept = {name: old for name, old in stored.items() if _is_close(values.get(name), old)}
@@ -61,7 +61,7 @@ def assert_pinned(path):
     assert not differences
 
 
-def stored_figures(path):
+def pinned_values(path):
     lines = path.read_text("utf-8").splitlines()
     pairs = (line.rsplit(" = ", 1) for line in lines if line and line[0] not in "#$")
     return {name: json.loads(value) for name, value in pairs}

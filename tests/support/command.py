@@ -33,7 +33,7 @@ def environment(changes: Mapping[str, str] = _NOTHING) -> dict[str, str]:
     return {**env, "PYTHONPATH": path, "PYTHONUTF8": "1", **changes}
 
 
-def in_own_process(test):
+def in_subprocess(test):
     """Run a test in a new interpreter, so that its signals cannot reach other tests."""
 
     def run_alone():

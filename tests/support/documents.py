@@ -32,7 +32,7 @@ class Session:
     def __init__(self) -> None:
         self.python = code.InteractiveConsole({"__name__": "docs"})
 
-    def renew(self, block: re.Match[str]) -> str:
+    def update(self, block: re.Match[str]) -> str:
         """Return the block with the current output of its commands."""
         name, language, body = block.groups()
         if name:

@@ -13,7 +13,7 @@ from raftfast.checks.baseline import Baseline
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.evaluate_measured import evaluate_measured
-from raftfast.checks.floor import with_floor
+from raftfast.checks.fallback_checks import apply_fallback_checks
 from raftfast.checks.history import Version
 from raftfast.checks.parts import CheckedElections, CheckedScenario
 from raftfast.checks.power import AlarmBudget
@@ -103,11 +103,11 @@ def caught_by_ranks(shape, size, factor, items, checks):
         old, new = (measure(rng, shape, size, side_factor)[""] for side_factor in (1, factor))
         ranked = evaluate_measured("", for_measured({}, old, new), {}, [old, new])
         unranked = [replace(result, rank_p=None) for result in ranked]
-        values = CheckedElections("", [], "", new, old).plain_values()
+        values = CheckedElections("", [], "", new, old).raw_values()
         for i, pending in enumerate([ranked, unranked]):
             budget = AlarmBudget.of(pending, speeds=0, looks=1)
             budget = budget._replace(named=items * budget.named, ranked=items * budget.ranked)
-            results = with_floor(budget.settled(pending), values, looks=1)
+            results = apply_fallback_checks(budget.settled(pending), values, looks=1)
             failed[i] += any(result.status == BREACHED for result in results)
     return [count / checks for count in failed]
 
@@ -127,7 +127,7 @@ def caught_simulated(limits, factor, trials, checks):
             results = [*Evaluation(entry, sides[1], after, before).results()]
             results = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
             part = CheckedScenario("", results, entry, after, before, [], "", None)
-            results = with_floor(results, part.plain_values(), looks=1)
+            results = apply_fallback_checks(results, part.raw_values(), looks=1)
             failed[metric, text] += any(x.status == BREACHED for x in results)
     return {limit: count / checks for limit, count in failed.items()}
 

@@ -8,7 +8,7 @@ from raftfast.comparisons.sides import Trials
 from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import event_size
 from raftfast.statistics.observed import observed
-from raftfast.statistics.rates import Tally, entry_of
+from raftfast.statistics.rates import Tally, rate_entry
 from raftfast.statistics.summary import METRICS, RATES
 
 
@@ -43,4 +43,4 @@ def plain_rate(name, columns, stop):
         could_miss = min(np.sum(is_open & is_hit), np.sum(is_open & ~(columns["terms"] > 7)))
         could_hit = min(could_hit, np.sum(is_open & ~(columns["terms"] > 0)))
     hits = np.sum(is_hit)
-    return entry_of(Tally(hits, hits - could_miss, hits + could_hit, is_hit.size).estimate())
+    return rate_entry(Tally(hits, hits - could_miss, hits + could_hit, is_hit.size).estimate())

@@ -8,7 +8,7 @@ import pytest
 import raftfast
 from raftfast import InputError, Notice, Scenario
 from raftfast.scenarios import builtin
-from raftfast.scenarios.corrections import corrected_rules
+from raftfast.scenarios.corrections import behaviour_corrections
 
 FIRST_SHARD = Path(__file__).parents[1] / "data" / "0.9.0" / "overlaps.db.gz"
 """Points 0 and 2 of SWEEP, as 0.9.0 wrote them. It restarted server 0 at 11 s."""
@@ -45,7 +45,7 @@ def test_a_merge_with_a_later_shard_warns(old):
 
 
 def corrections(scenario):
-    return list(corrected_rules(scenario, "0.9.0"))
+    return list(behaviour_corrections(scenario, "0.9.0"))
 
 
 def test_only_scripts_whose_events_can_meet_are_flagged():

@@ -90,9 +90,13 @@ def test_no_caveat_names_an_unstable_configuration():
     values = [[90], [100], [101], [300], [400]]
     close = limit([[1.1], [0.9], [0.9], [0], [0]], half=0.2)
     named = decided(values, close)
-    assert (named.unlucky.setting, list(named.tied), named.safe) == (0, [2], 3)
+    assert (named.borderline_fail.configuration, list(named.tied), named.best_clear_pass) == (
+        0,
+        [2],
+        3,
+    )
     named = decided(values, close, screen=Rejecting(0, 2, 3))
-    assert (named.unlucky, list(named.tied), named.safe) == (None, [], 4)
+    assert (named.borderline_fail, list(named.tied), named.best_clear_pass) == (None, [], 4)
 
 
 def test_shares_are_compared_by_their_differences():
@@ -142,15 +146,20 @@ def test_an_interval_that_crosses_a_limit_is_a_close_call(sign, side):
     values = [[1 + side * distance] for distance in (0.3, 0.05, -0.1, -0.15, -0.5)]
     times = [[100], [200], [300], [400], [500]]
     decision = decided(times, limit(values, sign, half=0.2))
-    assert (decision.winner, decision.safe) == (2, 4)
-    assert decision.lucky == (2, 0, 0, pytest.approx(2))
-    assert decision.unlucky == (1, 0, 0, pytest.approx(4))
+    assert (decision.winner, decision.best_clear_pass) == (2, 4)
+    assert decision.borderline_pass == (2, 0, 0, pytest.approx(2))
+    assert decision.borderline_fail == (1, 0, 0, pytest.approx(4))
     sure = decided(times, limit(values, sign, half=0.04))
-    assert (sure.winner, sure.safe, sure.lucky, sure.unlucky) == (2, 2, None, None)
+    assert (sure.winner, sure.best_clear_pass, sure.borderline_pass, sure.borderline_fail) == (
+        2,
+        2,
+        None,
+        None,
+    )
 
 
 def test_a_slower_configuration_that_just_misses_a_constraint_needs_no_caveat():
-    assert decided([[100], [200]], limit([[0], [1.05]], half=0.2)).unlucky is None
+    assert decided([[100], [200]], limit([[0], [1.05]], half=0.2)).borderline_fail is None
 
 
 def test_repeating_a_condition_changes_no_regret():

@@ -8,7 +8,7 @@ import pytest
 from raftfast.tuning.clusters.cluster_data import Election, Histogram, Member, Stall
 from raftfast.tuning.decision import Evidence
 from raftfast.tuning.findings import findings, incidents
-from raftfast.tuning.inputs import evidence_of
+from raftfast.tuning.inputs import election_evidence
 
 from .test_tuning import data
 
@@ -140,12 +140,12 @@ def test_only_elections_under_the_current_timeout_are_evidence():
     now = elections("stall", "stall", "unknown", "unknown", "unknown", "rejoin", "restart")
     cluster = replace(data(()), elections=now + elections("stall", "unknown", timeout_ms=500))
     changed = replace(cluster, timeout_changed=True, share_at_timeout=0.25)
-    assert evidence_of(changed) == Evidence(
+    assert election_evidence(changed) == Evidence(
         10, 4, 2, share=0.25, is_changed=True, against_shorter="unknown change", incidents=2
     )
-    assert (evidence_of(cluster).by_stalls, evidence_of(cluster).others) == (6, 2)
-    assert evidence_of(replace(changed, stalls_from="metrics")).against_shorter == "changed"
-    assert evidence_of(replace(cluster, lease_ms=500)).against_shorter == "unseen"
+    assert (election_evidence(cluster).by_stalls, election_evidence(cluster).others) == (6, 2)
+    assert election_evidence(replace(changed, stalls_from="metrics")).against_shorter == "changed"
+    assert election_evidence(replace(cluster, lease_ms=500)).against_shorter == "unseen"
 
 
 @pytest.mark.parametrize(
@@ -158,4 +158,4 @@ def test_only_elections_under_the_current_timeout_are_evidence():
 )
 def test_a_long_stall_is_no_outlier_if_other_stalls_are_a_third_as_long(lengths_ms, count):
     stalls = [Stall(86_400 * i, ms, "a", "heartbeats") for i, ms in enumerate(lengths_ms)]
-    assert evidence_of(replace(data(()), stalls=stalls)).incidents == count
+    assert election_evidence(replace(data(()), stalls=stalls)).incidents == count

@@ -15,6 +15,7 @@ import click
 from ..._util.arguments import is_command
 from ..._util.printable import in_line
 from ..._util.wording import counted, decimals, joined, shorten_all
+from ..reports.descriptions import WIDTH
 from ..reports.document import (
     Aside,
     Chart,
@@ -29,7 +30,6 @@ from ..reports.document import (
     Topic,
 )
 from ..reports.table_width import PROSE_MIN, TableLayout
-from ..reports.words import WIDTH
 
 _WIDTH_MIN = 40
 _PROSE_MAX = 120

@@ -17,9 +17,8 @@ from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
 from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region
-from ...sweeps.analysis.selection import means_nothing
+from ...sweeps.analysis.selection import inapplicable_mask
 from ...sweeps.results import SweepResult
-from .readouts import explain
 from .style import (
     COLOURS,
     FAINT,
@@ -31,6 +30,7 @@ from .style import (
     with_unit,
 )
 from .sweep_columns import Dimension, label_of
+from .tooltips import explain
 
 _ROWS_MAX = 40
 _LABEL_MAX = 36
@@ -136,7 +136,7 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     facts += "".join(f"; only {point_filter}" for point_filter in ranking.where)
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     for name in names:
-        chosen &= ~means_nothing(result, name)
+        chosen &= ~inapplicable_mask(result, name)
     x, y = (result[name][chosen] * _factor(name) for name in names)
     if x.size > len(ranking.rows):
         facts += "; grey: nearby dominated points"

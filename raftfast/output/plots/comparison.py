@@ -20,7 +20,6 @@ from ...scenarios.named_strategies import named
 from ...statistics.metric import Metric
 from .cumulative import draw_curve, mark_limits, sample_of, set_axes
 from .many_sides import Row, draw_many_sides
-from .readouts import explain
 from .style import (
     FAINT,
     draw_interval,
@@ -31,6 +30,7 @@ from .style import (
     new_panels,
     style,
 )
+from .tooltips import explain
 
 _METRICS_MAX = 6
 _VALUES_MAX = 20

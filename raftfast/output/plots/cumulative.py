@@ -15,7 +15,6 @@ from ...statistics.censoring import limit_ms
 from ...statistics.estimate import Estimate
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
-from .readouts import explain
 from .style import (
     FAINT,
     INK,
@@ -27,6 +26,7 @@ from .style import (
     plain_log_axis,
     style,
 )
+from .tooltips import explain
 
 _POSITIONS = 600
 """The number of points on a curve. They are about a hundredth of an inch apart."""

@@ -13,7 +13,6 @@ from matplotlib.figure import Figure
 from ..._util.wording import number, shorten_all
 from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
-from .readouts import explain
 from .style import (
     FAINT,
     draw_interval,
@@ -25,6 +24,7 @@ from .style import (
     plain_log_axis,
     style,
 )
+from .tooltips import explain
 
 MANY = 6
 """The smallest number of sides whose curves are too many to tell apart."""

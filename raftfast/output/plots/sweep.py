@@ -21,9 +21,9 @@ from ...sweeps.analysis.selection import FILTERED
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
-from .readouts import explain
 from .style import COLOURS, FAINT, MISSING, new_figure, new_panels, plain_log_axis, style, with_unit
 from .sweep_columns import Dimension, Marks, PlottedColumn, label_of
+from .tooltips import explain
 
 ROWS_MAX = 30
 """The maximum number of points in a plot with one row for each point. The best points are shown."""

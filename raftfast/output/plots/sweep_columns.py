@@ -21,8 +21,8 @@ from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.selection import MISSING, GridColumn
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.spec import Spec
-from .readouts import explain
 from .style import COLOURS, metric_name, plain_log_axis, with_unit
+from .tooltips import explain
 
 _EXPLAINED_MAX = 1000
 

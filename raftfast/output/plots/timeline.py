@@ -28,7 +28,6 @@ from ...runs.traces.timeline import (
     timeline,
 )
 from ...runs.traces.trace import Transcript
-from .readouts import explain
 from .style import (
     COLOURS,
     FAINT,
@@ -41,6 +40,7 @@ from .style import (
     new_panels,
     style,
 )
+from .tooltips import explain
 
 _ROLES: dict[str, dict[str, Any]] = {
     "follower": {"facecolor": "#c9d3dc"},

@@ -8,19 +8,19 @@ from typing import Any
 
 from ..._util.wording import counted, joined, plural
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import plain
+from ...comparisons.metrics import unrestricted_name
 from ...comparisons.result import Compared, PairwiseResult, by_metric
 from ...comparisons.sweep_points import averaged_pairs, averaged_rows
 from ...comparisons.winner import GROUPS_MAX
-from ...scenarios.caveats import short_limit
+from ...scenarios.caveats import time_limit_caveat
 from ...sweeps.export import as_text
 from . import metrics
-from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs, group_name
 from .comparison_notes import comparison_caveats, comparison_notes
+from .comparison_summary import DETAILED_MAX, ComparisonSummary, Pairs, group_name
+from .descriptions import describe, describe_strategy, fault_lines
 from .document import CodeText, Document, Figure, Hint, Item, Report, Strong, Table, Topic, TwoLines
-from .prices import trade_off_assumptions, trade_off_finding, trade_off_notes, trade_off_section
 from .side_tables import SideTables
-from .words import describe, describe_strategy, fault_lines
+from .trade_offs import trade_off_assumptions, trade_off_finding, trade_off_notes, trade_off_section
 
 Section = Sequence[Item]
 _OTHER_COLUMNS = 38
@@ -35,33 +35,35 @@ class ComparisonReport(Report):
 
     def __init__(self, compared: Compared, source: str = "") -> None:
         self.compared = compared
-        self.answer = ComparisonAnswer(compared)
+        self.summary = ComparisonSummary(compared)
         if compared.by:
-            common = list(self.answer.groups) if len(self.answer.groups) == 1 else []
+            common = list(self.summary.groups) if len(self.summary.groups) == 1 else []
             self.about = [fact for fact in (source, *common) if fact]
         else:
             self.about = self._facts()
 
     def document(self, width: int | None = None) -> Document:
-        caveats = comparison_caveats(self.answer)
-        notes = [*caveats, *self._omitted_groups_note(width), *comparison_notes(self.answer)]
+        caveats = comparison_caveats(self.summary)
+        notes = [*caveats, *self._omitted_groups_note(width), *comparison_notes(self.summary)]
         hints = [note for note in notes if isinstance(note, Hint)]
         notes = [note for note in notes if note not in (*caveats, *hints)]
-        if len(self.answer.groups) > 1:
+        if len(self.summary.groups) > 1:
             sections = self._groups(width)
         else:
-            headline: list[str] = [Strong(self.answer.headline())]
+            headline: list[str] = [Strong(self.summary.headline())]
             headline += (caveat for caveat in caveats if caveat not in hints)
             sections = [headline, *self._tables(self.compared.pairs, width)]
-        results = self.answer.results
+        results = self.summary.results
         censored = (result for result in results.values() if result.censored)
-        limits = dict.fromkeys(filter(None, (short_limit(result.scenario) for result in censored)))
+        limits = dict.fromkeys(
+            filter(None, (time_limit_caveat(result.scenario) for result in censored))
+        )
         sections[0] = [*sections[0], *list(limits)[-1:]]
         if self.compared.prices:
             if self.compared.stalls != "own":
                 sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
             # Put this table first: choosing depends on both failover time and needless elections.
-            sections.insert(0, trade_off_section(self.compared, self.answer.label))
+            sections.insert(0, trade_off_section(self.compared, self.summary.label))
         names = [name for name, result in results.items() if result.scenario.late_events]
         if names:
             # Put this warning before the verdict, as a scenario that escapes its fault looks best.
@@ -79,7 +81,7 @@ class ComparisonReport(Report):
         groups."""
         if self.compared.by is None:
             return self.compared.to_dict()
-        means = [row for mean in self.answer.averages for row in mean.to_dicts()]
+        means = [row for mean in self.summary.averages for row in mean.to_dicts()]
         return {**self.compared.to_dict(), "averages": means}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
@@ -97,18 +99,18 @@ class ComparisonReport(Report):
             facts = ". ".join([facts, *trade_off_notes(self.compared)])
             return draw_frontier(
                 trade_offs,
-                trade_off_finding(trade_offs, self.answer.label),
+                trade_off_finding(trade_offs, self.summary.label),
                 facts,
-                self.answer.label,
+                self.summary.label,
             )
         if self.compared.by is None:
             return self._scenarios_figure()
         from ..plots.comparison import draw_effects
 
-        means = self.answer.averages
+        means = self.summary.averages
         facts = "; ".join([*self.about, self._pairing()])
         return draw_effects(
-            self.compared, means, self.answer.largest_effect(means), facts, self.answer.label
+            self.compared, means, self.summary.largest_effect(means), facts, self.summary.label
         )
 
     def _scenarios_figure(self) -> Figure:
@@ -116,23 +118,23 @@ class ComparisonReport(Report):
         from ..plots.many_sides import MANY
 
         compared = self.compared
-        title = self.answer.headline()
+        title = self.summary.headline()
         # Switch to rows sooner if a side has no leader, as it would dominate the curves' scale.
         has_stuck = any(side.censored == side.trials for side in compared.sides)
         if len(compared.sides) < (3 if has_stuck else MANY):
             facts = "; ".join([*self.about, self._pairing()])
-            return draw_comparison(compared, title, facts, self.answer.label)
-        table = self.answer.sides(compared.pairs, only_main=not compared.asked)
+            return draw_comparison(compared, title, facts, self.summary.label)
+        table = self.summary.sides(compared.pairs, only_main=not compared.asked)
         shown = [f"{compared.main_time}.mean", f"{compared.main_time}.p99"]
         if compared.asked:
             shown = table.metrics[:2] or shown
         about = self.about if len(self.about) == 1 else []  # A line for each side would not fit.
         facts = "; ".join([*about, self._pairing()])
-        label = self.answer.label
+        label = self.summary.label
         heading = ""
-        if len(self.answer.varied_keys) > 1:
-            label = self.answer.short_label
-            heading = " / ".join(self.answer.varied_keys)
+        if len(self.summary.varied_keys) > 1:
+            label = self.summary.short_label
+            heading = " / ".join(self.summary.varied_keys)
         names = [label(side.name) for side in compared.sides]
         winners = [table.names.index(name) for name in table.best]
         return draw_in_rows(
@@ -149,12 +151,12 @@ class ComparisonReport(Report):
     def files(self) -> Mapping[str, str]:
         return {
             f"Scenario {name}": result.scenario.to_toml()
-            for name, result in self.answer.results.items()
+            for name, result in self.summary.results.items()
         }
 
     def _tables(self, pairs: Pairs, width: int | None) -> list[Section]:
         """Return a table for each of a few pairs, or one table with a row for each side."""
-        tables = SideTables(self.answer, pairs, width)
+        tables = SideTables(self.summary, pairs, width)
         if len(pairs) > DETAILED_MAX:
             first, *others = tables.differences() or [[]]
             return [[Topic("Differences"), *first], *others]
@@ -164,7 +166,7 @@ class ComparisonReport(Report):
 
     def _details(self, pair: PairwiseResult, width: int | None) -> Section:
         """Return the table of a pair. Names that are too long for its headings precede it."""
-        summary = self.answer
+        summary = self.summary
         rows = self.compared.shown_rows(pair)
         both = self.compared.reference, pair.name
         labels = [summary.label(name) for name in both]
@@ -181,7 +183,7 @@ class ComparisonReport(Report):
 
     def _omitted_groups_note(self, width: int | None) -> list[str]:
         """Return a note on the groups of points that are not shown."""
-        count = len(self.answer.groups)
+        count = len(self.summary.groups)
         if width and count > 1:
             return [Hint(f"To see each of the {count:,} groups, use --format csv or json.")]
         if count > GROUPS_MAX:
@@ -190,8 +192,8 @@ class ComparisonReport(Report):
 
     def _groups(self, width: int | None) -> list[Section]:
         """Return the average effect of each value over several groups of points."""
-        means = self.answer.averages
-        groups = self.answer.groups
+        means = self.summary.averages
+        groups = self.summary.groups
         size = len({group_name(pair.group) for pair in averaged_pairs(self.compared)})
         averaged = f"These are averages over {counted(size, 'group')} of points."
         rows_by_name = self._group_rows()
@@ -203,13 +205,13 @@ class ComparisonReport(Report):
             averaged += (
                 f" In {counted(censored, 'other group')}, all trials reached the time limit."
             )
-        sections: list[Section] = [[Strong(self.answer.largest_effect(means)), averaged]]
+        sections: list[Section] = [[Strong(self.summary.largest_effect(means)), averaged]]
         sections += self._tables(means, width)
         title = "Number of groups with each verdict, and the range of their ratios:"
         sections.append([Topic("Groups of points"), title, counts])
         if width is None and len(groups) <= GROUPS_MAX:
             for name, pairs in groups.items():
-                sections.append([Strong(name), *SideTables(self.answer, pairs, width).values()])
+                sections.append([Strong(name), *SideTables(self.summary, pairs, width).values()])
         return sections
 
     def _partial_averages(self) -> str:
@@ -217,7 +219,7 @@ class ComparisonReport(Report):
         pairs = averaged_pairs(self.compared)
         sometimes = frozenset.union(*(pair.inapplicable for pair in pairs))
         sometimes -= frozenset.intersection(*(pair.inapplicable for pair in pairs))
-        shown = by_metric(map(self.compared.shown_rows, self.answer.averages))
+        shown = by_metric(map(self.compared.shown_rows, self.summary.averages))
         partial = [metric for metric in shown if metric in sometimes]
         if not partial:
             return ""
@@ -227,29 +229,29 @@ class ComparisonReport(Report):
         """Return the rows of all groups, by value and headline metric."""
         rows_by_name: dict[tuple[str, str], list[Comparison]] = {}
         main = {
-            plain(row.metric)
-            for mean in self.answer.averages
-            for row in self.answer.main_rows(mean)
+            unrestricted_name(row.metric)
+            for mean in self.summary.averages
+            for row in self.summary.main_rows(mean)
         }
         pairs = averaged_pairs(self.compared)
-        for mean in self.answer.averages:
+        for mean in self.summary.averages:
             for row in averaged_rows([pair for pair in pairs if pair.name == mean.name]):
-                if plain(row.metric) in main:
-                    names = self.answer.label(mean.name), CodeText(plain(row.metric))
+                if unrestricted_name(row.metric) in main:
+                    names = self.summary.label(mean.name), CodeText(unrestricted_name(row.metric))
                     rows_by_name.setdefault(names, []).append(row)
         return rows_by_name
 
     def _facts(self, *, shows_stop_rule: bool = True) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
         scenario."""
-        names = list(self.answer.results)
-        scenarios = [result.scenario for result in self.answer.results.values()]
+        names = list(self.summary.results)
+        scenarios = [result.scenario for result in self.summary.results.values()]
         described = [describe(scenario, shows_stop_rule=shows_stop_rule) for scenario in scenarios]
         first, *others = described
         if varied := self.compared.varied:
             common = (fact for fact in first if all(fact in other for other in others))
             lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
-            if "strategy" in varied and not self.answer.is_ranking:
+            if "strategy" in varied and not self.summary.is_ranking:
                 with_parameters = [scenario for scenario in scenarios if scenario.parameters]
                 lines += dict.fromkeys(map(describe_strategy, with_parameters))
             return lines

@@ -15,21 +15,21 @@ from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.named_strategies import has_custom_timeouts
 from ...statistics.metric import Metric
 from . import metrics
-from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs
+from .comparison_summary import DETAILED_MAX, ComparisonSummary, Pairs
+from .descriptions import few_trials
 from .document import Hint
-from .words import few_trials
 
 _EQUAL_RATIO = 1.05
 """Typical timeouts count as equal up to this ratio."""
 
 
-def comparison_caveats(summary: ComparisonAnswer) -> list[str]:
+def comparison_caveats(summary: ComparisonSummary) -> list[str]:
     """Return the caveats that can change the conclusion. They appear directly below the summary."""
     results = {summary.label(name): result for name, result in summary.results.items()}
     return [*summary.tail_caveat(), *timeout_warnings(results)]
 
 
-def comparison_notes(summary: ComparisonAnswer) -> list[str]:
+def comparison_notes(summary: ComparisonSummary) -> list[str]:
     compared = summary.compared
     seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
     notes = [
@@ -72,13 +72,13 @@ def comparison_notes(summary: ComparisonAnswer) -> list[str]:
     return notes
 
 
-def _first_rows(summary: ComparisonAnswer, pairs: Pairs) -> list[Comparison]:
+def _first_rows(summary: ComparisonSummary, pairs: Pairs) -> list[Comparison]:
     """Return the rows whose verdicts the table of many sides shows."""
     count = None if summary.compared.asked else 1
     return [row for pair in pairs for row in summary.compared.shown_rows(pair)[:count]]
 
 
-def _legend(summary: ComparisonAnswer) -> str:
+def _legend(summary: ComparisonSummary) -> str:
     compared = summary.compared
     parts = []
     pairs = summary.averages if len(summary.groups) > 1 else compared.pairs
@@ -96,7 +96,7 @@ def _legend(summary: ComparisonAnswer) -> str:
     return " ".join(parts)
 
 
-def _hints(summary: ComparisonAnswer) -> list[str]:
+def _hints(summary: ComparisonSummary) -> list[str]:
     compared = summary.compared
     hints = []
     pairs = summary.averages if len(summary.groups) > 1 else compared.pairs
@@ -108,7 +108,7 @@ def _hints(summary: ComparisonAnswer) -> list[str]:
     return [Hint(hint) for hint in hints]
 
 
-def _undecided_advice(summary: ComparisonAnswer) -> str:
+def _undecided_advice(summary: ComparisonSummary) -> str:
     """Return one line of advice if any verdict is undecided."""
     compared = summary.compared
     pairs = summary.averages if len(summary.groups) > 1 else compared.pairs

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from .words import shell
+from .descriptions import shell
 
 if TYPE_CHECKING:
     from matplotlib import figure

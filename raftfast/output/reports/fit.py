@@ -11,8 +11,8 @@ from ..._util.wording import between, counted, decimals, joined, number, numbers
 from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
 from ...readers.reading import readings
 from ...statistics.intervals import trials_for
+from .descriptions import describe
 from .document import CodeText, Document, Item, Report, Strong, Table
-from .words import describe
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

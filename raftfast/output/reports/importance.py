@@ -12,8 +12,8 @@ from ...comparisons.metrics import is_rate
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
+from .descriptions import WIDTH
 from .document import CodeText, Document, Item, Report, Strong, Table
-from .words import WIDTH
 
 if TYPE_CHECKING:
     from ...sweeps.analysis.effect_grid import Effect, Interaction, Ratio

@@ -8,7 +8,7 @@ from itertools import compress
 
 from ..._util.wording import at_least, decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, plain
+from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, unrestricted_name
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
@@ -279,7 +279,11 @@ class SideTable:
         self.metrics.sort(key=lambda metric: Metric.of(metric).column != main_time)
         self.metrics.sort(key=lambda metric: metric == "rate.censored")
         # If only some scenarios have censored trials, their restricted means come last.
-        self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
+        self.metrics.sort(
+            key=lambda metric: (
+                metric != unrestricted_name(metric) and unrestricted_name(metric) in rows
+            )
+        )
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
         self.marks: dict[str, list[str]] = {}

@@ -14,8 +14,8 @@ from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
+from ...sweeps.analysis.configurations import is_condition
 from ...sweeps.analysis.regions import RELIABLE, Region
-from ...sweeps.analysis.settings import is_condition
 from .document import (
     CodeText,
     Hint,
@@ -145,10 +145,10 @@ def caveats(ranking: BestPoints) -> list[str]:
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
-    other_keys = set(ranking.settings) - set(ranking.unlike) - set(environment)
-    if ranking.unlike and other_keys:
-        keys = as_option([*ranking.per, *ranking.unlike, *environment])
-        notes.append(f"The rows also differ in {key_names(ranking.unlike)}.")
+    other_keys = set(ranking.settings) - set(ranking.differing_environment) - set(environment)
+    if ranking.differing_environment and other_keys:
+        keys = as_option([*ranking.per, *ranking.differing_environment, *environment])
+        notes.append(f"The rows also differ in {key_names(ranking.differing_environment)}.")
         notes.append(Hint(f"To compare like with like, use --per {keys} in `raftfast top`."))
     elif environment and len(environment) < len(ranking.settings) and not ranking.frontier:
         notes.append(f"The best points may just have the mildest {key_names(environment)}.")
@@ -170,7 +170,9 @@ def _shows_ties(ranking: BestPoints) -> bool:
     if _open_interval_note(ranking):
         return False
     groups = ranking.groups
-    return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
+    return any(group.alternatives for group in groups) and all(
+        len(group.rows) < 2 for group in groups
+    )
 
 
 def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
@@ -189,7 +191,7 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
         columns += _value_and_interval(ranking)
     if _shows_ties(ranking):
         columns.append(
-            (_TIES_HEADING, [f"{group.rivals:,}" for group in ranking.groups if group.rows])
+            (_TIES_HEADING, [f"{group.alternatives:,}" for group in ranking.groups if group.rows])
         )
     others = [] if ranking.ends else [ranking.by]
     if ranking.frontier:

@@ -17,15 +17,15 @@ from ...sweeps.analysis.recommendation import SweepRecommendation
 from ...sweeps.analysis.stability import missing_code
 from ...sweeps.export import as_text
 from ...sweeps.storage.database import MEMORY
+from .configuration_names import quantity, slowdown_text
+from .configuration_table import configuration_table, shown_rows
+from .descriptions import shell, with_option
 from .document import Document, Figure, Item, Lines, Report, Strong, Topic
 from .metrics import is_failover
 from .point_cells import key_names
 from .recommendation_caveats import Caveats
 from .recommendation_text import RecommendationText
-from .setting_names import quantity, slowdown_text
-from .settings_table import configuration_table, shown_rows
 from .sweep_facts import facts, faults, round_trip_notes, stall_facts
-from .words import shell, with_option
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
@@ -246,7 +246,7 @@ class RecommendationReport(Report):
         sentences += self.caveats.faster()
         if is_failover(column):
             sentences += failover_notes(recommendation.spec.kinds)
-        if recommendation.decision.lucky and recommendation.has_choice:
+        if recommendation.decision.borderline_pass and recommendation.has_choice:
             subject = self.text.subject.capitalize()
             sentences.append(f"{subject} may meet the constraint only by chance.")
         return " ".join(sentences).removesuffix(".")
@@ -272,7 +272,7 @@ class RecommendationReport(Report):
         return Marks([worst, *points], tied, meaning)
 
     def _configurations_figure(self, facts_text: str) -> Figure:
-        from ..plots.settings import Labels, draw_configurations
+        from ..plots.configurations import Labels, draw_configurations
 
         recommendation = self.recommendation
         names = self.text.names

@@ -16,10 +16,16 @@ from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.close_calls import CloseCall
 from ...sweeps.analysis.next_sweep import Rejected, faster_rejected, open_edges
 from ...sweeps.analysis.regret import BAND, TIES_NAMED
+from .configuration_names import (
+    condition_text,
+    constrained_value_text,
+    percent,
+    quantity,
+    slowdown_text,
+)
 from .point_cells import text as value_text
 from .recommendation_text import RecommendationText
 from .rejections import WHY_UNKNOWN, rejection
-from .setting_names import condition_text, constrained_value_text, percent, quantity, slowdown_text
 
 _GAIN_MAX = 0.5
 """Above this possible gain of a tied configuration, print "much better" and no percentage."""
@@ -157,7 +163,7 @@ class Caveats:
         failing["a trial violated safety"] = ~recommendation.is_safe
         for limit in recommendation.limits:
             is_unknown = np.isnan(limit.estimates.value) & ~np.isnan(recommendation.estimates.value)
-            reason = f"the {quantity(limit.rule.column)} is unknown"
+            reason = f"the {quantity(limit.constraint.column)} is unknown"
             failing[reason] = (is_unknown & ~limit.is_met).any(axis=1)
         for reason, fails in failing.items():
             count = int(fails.sum())
@@ -236,24 +242,24 @@ class Caveats:
         """Yield the constraints that a single configuration may meet or miss by chance."""
         for limit in self.recommendation.limits:
             if count := int((limit.may_be_met & ~limit.is_surely_met).sum()):
-                what = quantity(limit.rule.column)
+                what = quantity(limit.constraint.column)
                 where = counted(count, "condition")
                 yield f"The interval of the {what} crosses the constraint in {where}."
 
     def _close_calls(self) -> Iterator[str]:
         decision = self.decision
-        if decision.lucky:
-            interval = self._interval(decision.lucky)
+        if decision.borderline_pass:
+            interval = self._interval(decision.borderline_pass)
             text = f"{self.subject.capitalize()} may meet the constraint only by chance"
             text += f" ({interval})"
-            if decision.safe is None:
+            if decision.best_clear_pass is None:
                 yield f"{text}, and no configuration clearly meets it."
             else:
-                alternative = self.names.configuration(decision.safe)
-                slowdown = self._slowdown_clause(decision.safe)
+                alternative = self.names.configuration(decision.best_clear_pass)
+                slowdown = self._slowdown_clause(decision.best_clear_pass)
                 yield f"{text}; {alternative} clearly meets it{slowdown}."
-        if decision.unlucky:
-            near_miss = self.names.configuration(decision.unlucky.setting)
+        if decision.borderline_fail:
+            near_miss = self.names.configuration(decision.borderline_fail.configuration)
             is_better = "" if decision.winner is None else f"is {self._better}, and "
             yield f"{near_miss} {is_better}may miss the constraint only by chance."
 
@@ -261,8 +267,8 @@ class Caveats:
         """Return a clause on the end of the winner's interval that violates a constraint."""
         limit = self.recommendation.limits[call.limit]
         bounds = limit.estimates.high if limit.is_upper else limit.estimates.low
-        end = bounds[call.setting, call.condition]
-        column = limit.rule.column
+        end = bounds[call.configuration, call.condition]
+        column = limit.constraint.column
         direction = "high" if limit.is_upper else "low"
         if math.isnan(end):
             return f"there are too few trials to bound its {quantity(column)}"

@@ -12,9 +12,8 @@ from ...runs.long_run.stall_tolerance import SHORTEST_MS
 from ...sweeps.analysis.cells import NEEDLESS, is_from_stalls, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation, Unchecked
-from .rejections import rejection
-from .setting_names import (
-    SettingNames,
+from .configuration_names import (
+    ConfigurationNames,
     constrained_value_text,
     constraint_text,
     format_value,
@@ -22,6 +21,7 @@ from .setting_names import (
     slowdown_text,
     subject_and_verb,
 )
+from .rejections import rejection
 
 _VISIBLE_REGRET = 0.005
 """A smaller regret is printed as 0 %."""
@@ -33,7 +33,7 @@ class RecommendationText:
     def __init__(self, recommendation: SweepRecommendation) -> None:
         self.recommendation = recommendation
         self.decision = recommendation.decision
-        self.names = SettingNames(recommendation)
+        self.names = ConfigurationNames(recommendation)
         self.first = int(recommendation.decision.order[0])
         self.is_time = is_time(recommendation.by)
 
@@ -69,7 +69,7 @@ class RecommendationText:
         if not self.names.conditions:
             return wanted
         is_same_for_all = all(
-            is_from_stalls(limit.rule.column) for limit in self.recommendation.limits
+            is_from_stalls(limit.constraint.column) for limit in self.recommendation.limits
         )
         if self.names.are_faults and limits and is_same_for_all:
             return wanted
@@ -146,7 +146,7 @@ class RecommendationText:
 
     def _needless_elections(self) -> list[str]:
         for limit in self.recommendation.limits:
-            if limit.rule.column == NEEDLESS:
+            if limit.constraint.column == NEEDLESS:
                 rates = limit.estimates.value[self.first]
                 count = constrained_value_text(rates.max(), limit)
                 elections = plural("needless election", float(count))

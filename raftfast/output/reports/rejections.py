@@ -10,7 +10,7 @@ from ..._util.wording import amount, number
 from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.stability import Flaw
-from .setting_names import SettingNames, constrained_value_text, percent, quantity
+from .configuration_names import ConfigurationNames, constrained_value_text, percent, quantity
 
 WHY_UNKNOWN = {
     State.CENSORED: "too many trials reached the time limit",
@@ -21,7 +21,7 @@ WHY_UNKNOWN = {
 }
 
 
-def rejection(names: SettingNames, row: int) -> str:
+def rejection(names: ConfigurationNames, row: int) -> str:
     """Return a clause such as "it cannot keep a leader at latency_ms = 300"."""
     recommendation = names.recommendation
     if not recommendation.is_safe[row]:
@@ -45,10 +45,10 @@ def rejection(names: SettingNames, row: int) -> str:
     return f"its {quantity(recommendation.by)} is unknown"
 
 
-def _missed_constraint(names: SettingNames, row: int, limit: Limit) -> str:
+def _missed_constraint(names: ConfigurationNames, row: int, limit: Limit) -> str:
     column = limit.worst(row)
     value = limit.estimates.value[row, column]
-    name = limit.rule.column
+    name = limit.constraint.column
     is_same_for_all = names.are_faults and is_from_stalls(name)
     within = "" if is_same_for_all else names.within(column)
     if math.isnan(value):
@@ -59,7 +59,7 @@ def _missed_constraint(names: SettingNames, row: int, limit: Limit) -> str:
     return f"its {quantity(name)} is {constrained_value_text(value, limit)}{within}"
 
 
-def _instability(names: SettingNames, flaw: Flaw) -> str:
+def _instability(names: ConfigurationNames, flaw: Flaw) -> str:
     stability = flaw.stability
     within = names.within(flaw.condition)
     if stability.error:

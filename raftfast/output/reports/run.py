@@ -20,8 +20,8 @@ from ..._util.wording import (
     time as time_text,
 )
 from ...runs.result import Result
-from ...runs.stable_leaders import without_quorum
-from ...scenarios.caveats import begins_too_late, short_limit
+from ...runs.stable_leaders import count_without_quorum
+from ...scenarios.caveats import begins_too_late, time_limit_caveat
 from ...scenarios.clients import LEASES
 from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
@@ -29,6 +29,7 @@ from ...statistics.estimate import Estimate
 from ...statistics.histograms.reported_values import BARS
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
+from .descriptions import WIDTH, assumptions, describe, fault_lines, few_trials
 from .document import (
     Aside,
     Chart,
@@ -42,7 +43,6 @@ from .document import (
     Table,
     Topic,
 )
-from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
 _SERVERS_MAX = 9
 _BEYOND_MIN = 10
@@ -251,7 +251,7 @@ class RunReport(Report):
             ]
         if result.scenario.stop.on != "stable":
             return []
-        count = without_quorum(result)
+        count = count_without_quorum(result)
         if not count:
             return []
         which = f"at least {count:,} of {result.trials:,} trials"
@@ -263,7 +263,7 @@ class RunReport(Report):
         ]
 
     def _short_limit(self) -> list[Item]:
-        note = short_limit(self.result.scenario) if self.result.censored else None
+        note = time_limit_caveat(self.result.scenario) if self.result.censored else None
         return [note] if note else []
 
     def _estimates(self, names: Sequence[str]) -> list[Item]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import is_rate, plain
+from ...comparisons.metrics import is_rate, unrestricted_name
 from ...comparisons.result import PairwiseResult
 from ...statistics.metric import Metric
 from . import metrics
-from .comparison_answer import ComparisonAnswer, Pairs
+from .comparison_summary import ComparisonSummary, Pairs
 from .document import Aside, CodeText, Item, KeyText, Table, TwoLines
 from .metrics import BEST, MAYBE
 
@@ -23,7 +23,7 @@ Column = tuple[str, list[str]]
 class SideTables:
     """The values of all sides, and their differences from the reference."""
 
-    def __init__(self, summary: ComparisonAnswer, pairs: Pairs, width: int | None) -> None:
+    def __init__(self, summary: ComparisonSummary, pairs: Pairs, width: int | None) -> None:
         self._summary = summary
         self._pairs = pairs
         self._width = width
@@ -35,7 +35,11 @@ class SideTables:
     def differences(self) -> list[list[Item]]:
         """Return one table, or several if the user asked for more metrics than fit into one."""
         shown = self._sides.metrics
-        distinct = [name for name in shown if name == plain(name) or plain(name) not in shown]
+        distinct = [
+            name
+            for name in shown
+            if name == unrestricted_name(name) or unrestricted_name(name) not in shown
+        ]
         per_table = 1 if self._width else _COMPARED_IN_HTML
         if self._summary.compared.asked:
             starts = range(0, len(distinct), per_table)
@@ -120,7 +124,7 @@ class SideTables:
 def _metric_row(pair: PairwiseResult, metric: str) -> Comparison | None:
     """Return a metric's row, or the restricted mean's row if censoring leaves a mean unknown."""
     rows = {row.metric: row for row in pair.rows}
-    restricted = (row for row in pair.rows if plain(row.metric) == metric)
+    restricted = (row for row in pair.rows if unrestricted_name(row.metric) == metric)
     return rows.get(metric) or next(restricted, None)
 
 

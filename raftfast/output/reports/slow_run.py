@@ -28,7 +28,7 @@ def notice(seconds: float, diagnosis: Diagnosis, on_interrupt: str) -> list[str]
 
 def _reasons(diagnosis: Diagnosis) -> list[str]:
     reasons = [_obstacle_text(obstacle) for obstacle in diagnosis.obstacles]
-    named = {obstacle.setting for obstacle in diagnosis.obstacles}
+    named = {obstacle.suspect for obstacle in diagnosis.obstacles}
     trials = "the trials" if diagnosis.is_complete else "some trials"
     for suspect, factor in diagnosis.causes:
         if suspect not in named:
@@ -38,8 +38,8 @@ def _reasons(diagnosis: Diagnosis) -> list[str]:
 
 def _obstacle_text(obstacle: Obstacle) -> str:
     if obstacle.shortcut == "lanes":
-        return f"{obstacle.setting} turns off the lanes, which compute several elections at once"
-    return f"{obstacle.setting} turns off heartbeat skipping"
+        return f"{obstacle.suspect} turns off the lanes, which compute several elections at once"
+    return f"{obstacle.suspect} turns off heartbeat skipping"
 
 
 def _remedies(seconds: float, diagnosis: Diagnosis) -> list[str]:
@@ -50,7 +50,7 @@ def _remedies(seconds: float, diagnosis: Diagnosis) -> list[str]:
         remedies.append(f"about {duration(fewer * trial_s)} with -n {fewer}")
     for cause in diagnosis.causes:
         if cause.is_off_at_zero and diagnosis.is_complete:
-            remedies.append(f"about {duration(seconds / cause.factor)} with -p {cause.setting}=0")
+            remedies.append(f"about {duration(seconds / cause.factor)} with -p {cause.suspect}=0")
     return remedies
 
 

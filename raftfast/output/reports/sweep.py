@@ -15,7 +15,7 @@ from ..._util.wording import amount
 from ...errors import InputError
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points
-from ...sweeps.analysis.settings import has_mixed_sample
+from ...sweeps.analysis.configurations import has_mixed_sample
 from ...sweeps.analysis.stability import missing_code
 from . import importance
 from .best_points import BestPointsReport, Question

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from ..._util.wording import plural
 from ...scenarios.round_trips import explanation
 from ...sweeps.round_trips import beyond_limit, named_points
+from .descriptions import describe, fault_lines
 from .document import Strong
 from .rates import crashes_text, stalls_text
-from .words import describe, fault_lines
 
 if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario

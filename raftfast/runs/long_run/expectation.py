@@ -59,7 +59,7 @@ class Expectation:
         return getattr(self, f"{figure}_ci95_low"), getattr(self, f"{figure}_ci95_high")
 
 
-def with_interval(name: str, value: float, low: float, high: float) -> dict[str, float]:
+def interval_fields(name: str, value: float, low: float, high: float) -> dict[str, float]:
     """Return the three fields of an `Expectation` for a metric. The low end is at least 0."""
     return {name: value, f"{name}_ci95_low": max(low, 0.0), f"{name}_ci95_high": high}
 
@@ -72,7 +72,7 @@ def margin(values: Floats) -> float:
     return t * float(values.std(ddof=1)) / math.sqrt(values.size)
 
 
-def failover_figures(times_by_trial: Sequence[Floats]) -> dict[str, float]:
+def failover_metrics(times_by_trial: Sequence[Floats]) -> dict[str, float]:
     """Return the fields of an `Expectation` that describe the failover times of several trials.
 
     The failovers of one trial depend on each other, because the cluster remembers its leader and
@@ -94,7 +94,7 @@ def failover_figures(times_by_trial: Sequence[Floats]) -> dict[str, float]:
     p99_interval_ms = np.quantile(times_ms, quantiles).tolist()
     tail_interval_ms = tail_ms - tail_margin_ms, tail_ms + tail_margin_ms
     return {
-        **with_interval("failover_ms", mean_ms, mean_ms - margin_ms, mean_ms + margin_ms),
-        **with_interval("failover_tail_ms", tail_ms, *tail_interval_ms),
-        **with_interval("failover_p99_ms", p99_ms, *p99_interval_ms),
+        **interval_fields("failover_ms", mean_ms, mean_ms - margin_ms, mean_ms + margin_ms),
+        **interval_fields("failover_tail_ms", tail_ms, *tail_interval_ms),
+        **interval_fields("failover_p99_ms", p99_ms, *p99_interval_ms),
     }

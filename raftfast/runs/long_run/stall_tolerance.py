@@ -9,7 +9,7 @@ import numpy as np
 from ..._util.limits import NS_PER_MS
 from ...core import constants as c
 from ...scenarios.consistency import has_timely_heartbeats
-from ...scenarios.distributions import median_ms, share_above
+from ...scenarios.distributions import fraction_above, median_ms
 from ...scenarios.scenario import Scenario
 from ...scenarios.simulated import Simulated
 from .player import Player, episodes
@@ -80,6 +80,6 @@ def has_spikes(cluster: Simulated, tolerated_ms: float) -> bool:
     heartbeats = cluster.cluster.nodes * MONTH_MS / cluster.timeouts.heartbeat_ms
     for delay in filter(None, delays):
         late_ms = median_ms(delay) + tolerated_ms / 2
-        if heartbeats * share_above(delay, late_ms) >= 1:
+        if heartbeats * fraction_above(delay, late_ms) >= 1:
             return True
     return False

@@ -17,7 +17,7 @@ from ..._util.error_messages import Origin
 from ..._util.units import DAY_MS, MONTH_DAYS, MS_MAX
 from ..._util.wording import joined
 from ...errors import InputError
-from ...scenarios.distributions import Distribution, parse, share_above
+from ...scenarios.distributions import Distribution, fraction_above, parse
 from ...scenarios.faults import without_fault
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import EVENTS, Event
@@ -111,12 +111,12 @@ class StallRate:
 
 
 @lru_cache(maxsize=16)  # Many scenarios share their stalls, and with them the table of lengths.
-def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
+def distribution_stall_rate(do: str, per_day: float, length: Distribution) -> StallRate:
     return StallRate(do, partial(_longer_per_day, per_day, length))
 
 
 def _longer_per_day(per_day: float, length: Distribution, ms: float) -> float:
-    return per_day * share_above(length, max(ms, _EPSILON_MS))
+    return per_day * fraction_above(length, max(ms, _EPSILON_MS))
 
 
 def is_stall(event: Event) -> bool:
@@ -124,13 +124,13 @@ def is_stall(event: Event) -> bool:
     return is_repeated and event.do in _STALLS and event.who == "leader"
 
 
-def of_scenario(scenario: Scenario) -> list[StallRate]:
+def scenario_stall_rates(scenario: Scenario) -> list[StallRate]:
     """Return the rate of each repeated leader stall in a scenario.
 
     Raises InputError if the scenario has no such stall.
     """
     rates = [
-        of_distribution(event.do, DAY_MS / event.every_ms, event.for_ms)
+        distribution_stall_rate(event.do, DAY_MS / event.every_ms, event.for_ms)
         for event in scenario.scenario.event
         if is_stall(event) and event.every_ms and event.for_ms
     ]
@@ -159,16 +159,16 @@ def stall_event(stalls: Stalls) -> dict[str, Any]:
     return {"do": "pause", "who": "leader", "every_ms": DAY_MS / per_day, "for_ms": for_ms}
 
 
-def own_stalls(scenario: Scenario) -> list[dict[str, Any]]:
+def stall_tables(scenario: Scenario) -> list[dict[str, Any]]:
     """Return a scenario's repeated leader stalls as tables. Raises InputError if it has none."""
-    of_scenario(scenario)
+    scenario_stall_rates(scenario)
     written = zip(scenario.value(EVENTS), scenario.scenario.event, strict=True)
     return [table for table, event in written if is_stall(event)]
 
 
 def with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario:
     """Return a month of a running cluster whose only events are the given stalls."""
-    events = own_stalls(scenario) if stalls == "own" else [stall_event(stalls)]
+    events = stall_tables(scenario) if stalls == "own" else [stall_event(stalls)]
     return steady(scenario, events, MONTH_MS)
 
 
@@ -179,7 +179,7 @@ def faultless_with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -
     """
     cluster = without_fault(scenario)
     if stalls == "own" and not any(map(is_stall, cluster.scenario.event)):
-        return steady(cluster, own_stalls(scenario), MONTH_MS)
+        return steady(cluster, stall_tables(scenario), MONTH_MS)
     return with_stalls(cluster, stalls)
 
 

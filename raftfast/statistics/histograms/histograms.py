@@ -27,7 +27,7 @@ from .. import summary
 from ..censoring import StopRule, TimeLimit, censoring, could_go_on
 from ..columns import BLOCK, COLUMNS, TIMES, TRIAL_WEIGHT, event_size, weights
 from ..observed import Observed
-from ..rates import Tally, entry_of, tally
+from ..rates import Tally, rate_entry, tally
 from ..summary import Ordered, repeated
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
@@ -234,7 +234,7 @@ class Histograms:
         Without a scenario's `stop`, trials are assumed to end with their first leader.
         """
         stop = stop or TimeLimit(math.inf)
-        return {name: entry_of(self.tally(name, stop).estimate()) for name in summary.RATES}
+        return {name: rate_entry(self.tally(name, stop).estimate()) for name in summary.RATES}
 
     def tally(self, rate: str, stop: StopRule) -> Tally:
         """Return the hits of a rate such as "multi_term", given a scenario's `stop`."""

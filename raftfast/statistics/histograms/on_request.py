@@ -13,7 +13,7 @@ def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate
     """Return a statistic of a measurement, or a rate. Large values are within 0.05 %."""
     if metric.column != RATE:
         return histograms.observed(metric.column, stop).estimate(metric)
-    hits = tally_of(metric, histograms, stop)
+    hits = rate_tally(metric, histograms, stop)
     if hits is None:
         return Estimate(None)
     estimated = hits.estimate()
@@ -23,7 +23,7 @@ def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate
     return Estimate(estimated.value, low, high)
 
 
-def tally_of(metric: Metric, histograms: Histograms, stop: StopRule) -> Tally | None:
+def rate_tally(metric: Metric, histograms: Histograms, stop: StopRule) -> Tally | None:
     """Return the hits of a rate, or None if the histograms do not show them."""
     if metric.winner is None:
         return histograms.tally(metric.statistic, stop)

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.error_messages import Origin, hint, refuse_given
+from ..._util.error_messages import Origin, hint, reject_arguments
 from ...runs.meaning import warn_of_inapplicable_metrics
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
@@ -22,7 +22,7 @@ from ..specs.axes import are_numbers
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
-from .selection import means_nothing, numbers_of, ranked
+from .selection import inapplicable_mask, numbers_of, ranked
 from .valid_values import has_value_beyond
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
@@ -78,7 +78,7 @@ class Group:
     values: Mapping[str, Any]
     points: list[int] = field(default_factory=list)
     rows: Sequence[PointRow] = ()
-    rivals: int = 0
+    alternatives: int = 0
     region: Region | None = None
 
 
@@ -207,7 +207,7 @@ class BestPoints:
         return region.values
 
     @property
-    def unlike(self) -> list[str]:
+    def differing_environment(self) -> list[str]:
         """The environment keys, including the cluster size, that differ between the rows."""
         if not self.per:
             return []
@@ -236,7 +236,7 @@ def best_points(
     if largest is None:
         largest = Metric.of(by).is_better_if_larger
     if worst:
-        refuse_given("applies only to the best points", frontier=frontier)
+        reject_arguments("applies only to the best points", frontier=frontier)
         largest = not largest
     per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
     if frontier is not None:
@@ -375,7 +375,7 @@ def _meaningful_rows(
     result: SweepColumns, places: Sequence[NDArray[np.intp]], columns: Sequence[str]
 ) -> list[NDArray[np.intp]]:
     """Return each group's rows, without the points to which one of the columns does not apply."""
-    is_meaningless = np.any([means_nothing(result, name) for name in columns], 0)
+    is_meaningless = np.any([inapplicable_mask(result, name) for name in columns], 0)
     return [rows[~is_meaningless[rows]] for rows in places]
 
 
@@ -522,7 +522,7 @@ def _count_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) 
             best = places[0]
             is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
             has_value = ~np.isnan(np.fmin(values[places], lows[places]))
-            group.rivals = int((~is_apart & has_value)[1:].sum())
+            group.alternatives = int((~is_apart & has_value)[1:].sum())
 
 
 def _frontiers(

@@ -14,10 +14,10 @@ from ...statistics.histograms.rows import METRICS
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
 from ..conditions import Condition
-from ..storage.meta_table import FIGURES
+from ..storage.meta_table import STALL_METRICS
+from .configurations import ABSENT
 from .limits import Estimates, Limit
-from .selection import means_nothing
-from .settings import ABSENT
+from .selection import inapplicable_mask
 
 NEEDLESS = "needless_per_month"
 CENSORED = "rate.censored"
@@ -37,12 +37,12 @@ class State(IntEnum):
 
 
 def is_from_stalls(column: str) -> bool:
-    return Metric.of(column).column in FIGURES
+    return Metric.of(column).column in STALL_METRICS
 
 
 def is_time(column: str) -> bool:
     metric = Metric.of(column)
-    return metric.is_time or (metric.column in FIGURES and metric.column != NEEDLESS)
+    return metric.is_time or (metric.column in STALL_METRICS and metric.column != NEEDLESS)
 
 
 def wanted_points(result: SweepColumns, filters: Sequence[Condition]) -> Bools:
@@ -145,7 +145,7 @@ class Cells:
             finished[is_unknown] = State.UNMEASURED
             finished[is_unknown & (result["censored"] > 0)] = State.CENSORED
         finished[result.is_leaderless()] = State.CENSORED
-        finished[means_nothing(result, name)] = State.UNMEASURED
+        finished[inapplicable_mask(result, name)] = State.UNMEASURED
         states: Ints = self.of(finished, State.UNFINISHED)
         states[(states == State.CENSORED) & self.is_bound(name)] = State.KNOWN
         states[(states == State.KNOWN) & (self.censored > self._censored_max)] = State.CENSORED

@@ -19,7 +19,7 @@ class CloseCall(NamedTuple):
         narrowing: The factor by which the interval must shrink to clear the bound, or inf.
     """
 
-    setting: int
+    configuration: int
     limit: int
     condition: int
     narrowing: float

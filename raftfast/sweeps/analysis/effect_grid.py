@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
-from ...statistics.differences import ALPHA, UNKNOWN, Ends, z_of
+from ...statistics.differences import ALPHA, UNKNOWN, Ends, critical_z
 from ...statistics.effects import (
     VALUES_MAX,
     Levels,
@@ -157,7 +157,7 @@ class EffectGrid:
         errors = self.errors.take([best], axis=i)
         noise = np.hypot(self.errors, errors)
         noise = np.where(np.isfinite(noise), noise, 0.0)
-        return bool(np.any(values - self.values > z_of(ALPHA / self.values.size) * noise))
+        return bool(np.any(values - self.values > critical_z(ALPHA / self.values.size) * noise))
 
     @cached_property
     def is_good(self) -> NDArray[np.bool_]:
@@ -213,7 +213,7 @@ class EffectGrid:
         errors = self.errors.take(extremes, axis=i).swapaxes(0, i)
         changes = np.ravel(values[1] - values[0])
         noise = np.ravel(np.hypot(*errors))
-        is_above = changes - z_of(ALPHA / changes.size) * noise > (effect.difference or 0.0)
+        is_above = changes - critical_z(ALPHA / changes.size) * noise > (effect.difference or 0.0)
         return float(changes[is_above].max()) if is_above.any() else None
 
     def _gap_reason(self, i: int) -> str:
@@ -329,7 +329,7 @@ class _Scattered:
         spreads = {i: levels.spread() for i, levels in estimable.items()}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = list(combinations(order, 2))
-        z = z_of(ALPHA / max(1, len(pairs)))
+        z = critical_z(ALPHA / max(1, len(pairs)))
         mean = float(self.means.mean())
         at_knots = {i: levels.means - mean for i, levels in estimable.items()}
         parts = {i: np.interp(*self.settings[i], at_knots[i]) for i in order}

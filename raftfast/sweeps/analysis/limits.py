@@ -30,18 +30,20 @@ class Limit:
         is_met: Whether each point meets the constraint. A censored point may do so without a value.
     """
 
-    rule: Condition
+    constraint: Condition
     estimates: Estimates
     is_met: Bools
 
     @property
     def is_upper(self) -> bool:
-        return not self.rule.sign.startswith(">")
+        return not self.constraint.sign.startswith(">")
 
     @property
     def bound(self) -> float:
         """The number to compare with. For a list of values, it is the smallest."""
-        return float(self.rule.operand if self.rule.is_order else min(self.rule.operand))
+        return float(
+            self.constraint.operand if self.constraint.is_order else min(self.constraint.operand)
+        )
 
     def worst(self, configuration: int) -> int:
         """Return the condition of a configuration's worst value, or of an unknown value."""
@@ -52,7 +54,7 @@ class Limit:
     @property
     def is_surely_met(self) -> Bools:
         """Whether the whole interval meets the constraint."""
-        if not self.rule.is_order:
+        if not self.constraint.is_order:
             return self.is_met
         if self.is_upper:
             return self.is_met & (self.estimates.high <= self.bound)
@@ -61,7 +63,7 @@ class Limit:
     @property
     def may_be_met(self) -> Bools:
         """Whether a part of the interval meets the constraint."""
-        if not self.rule.is_order:
+        if not self.constraint.is_order:
             return self.is_met
         if self.is_upper:
             return self.is_met | (self.estimates.low < self.bound)

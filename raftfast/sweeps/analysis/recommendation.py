@@ -20,9 +20,9 @@ from ..conditions import Condition
 from ..specs.axes import are_numbers
 from ..specs.spec import Spec
 from .cells import State, is_from_stalls, is_time
+from .configurations import ABSENT
 from .limits import Estimates, Limit
 from .regret import Decision
-from .settings import ABSENT
 from .stability import Flaw, Tolerance
 
 _TRIALS_FACTOR_MAX = 100
@@ -134,7 +134,7 @@ class SweepRecommendation(Displayed):
     @property
     def columns(self) -> list[str]:
         """The metric, and the columns of the constraints."""
-        return list(dict.fromkeys([self.by, *(limit.rule.column for limit in self.limits)]))
+        return list(dict.fromkeys([self.by, *(limit.constraint.column for limit in self.limits)]))
 
     @property
     def has_choice(self) -> bool:
@@ -211,7 +211,7 @@ class SweepRecommendation(Displayed):
                 cells[f"{self.by}.high"] = None
             for limit in self.limits:
                 value = limit.estimates.value[row, limit.worst(row)]
-                cells.setdefault(limit.rule.column, _nan_to_none(value))
+                cells.setdefault(limit.constraint.column, _nan_to_none(value))
             point = int(self.points[row, worst])
             cells["worst_point"] = None if point == ABSENT else point
             rows.append(cells)
@@ -269,8 +269,8 @@ class SweepRecommendation(Displayed):
         """The columns behind a caveat, each with the factor by which its intervals must shrink."""
         decision = self.decision
         narrowings = {self.by: decision.tie_narrowing}
-        for call in filter(None, (decision.lucky, decision.unlucky)):
-            column = self.limits[call.limit].rule.column
+        for call in filter(None, (decision.borderline_pass, decision.borderline_fail)):
+            column = self.limits[call.limit].constraint.column
             narrowings[column] = max(call.narrowing, narrowings.get(column, 0))
         return {column: factor for column, factor in narrowings.items() if factor > 1}
 

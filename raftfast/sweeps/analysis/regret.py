@@ -102,9 +102,9 @@ class Decision:
     tied: Sequence[int] = ()
     possible_gain: float = 0.0
     tie_narrowing: float = 0.0
-    lucky: CloseCall | None = None
-    safe: int | None = None
-    unlucky: CloseCall | None = None
+    borderline_pass: CloseCall | None = None
+    best_clear_pass: int | None = None
+    borderline_fail: CloseCall | None = None
 
     @property
     def winner(self) -> int | None:
@@ -197,11 +197,11 @@ def _add_close_calls(
     if winner is not None:
         worst_regrets = decision.regrets.max(axis=1)
         would_win &= worst_regrets < worst_regrets[winner] - band
-        decision = replace(decision, lucky=narrow_pass(winner, limits))
+        decision = replace(decision, borderline_pass=narrow_pass(winner, limits))
     for row in screen.first(order[would_win[order]]):
-        decision = replace(decision, unlucky=narrow_miss(row, limits))
+        decision = replace(decision, borderline_fail=narrow_miss(row, limits))
     for row in screen.first(order[surely_qualifies[order]]):
-        decision = replace(decision, safe=row)
+        decision = replace(decision, best_clear_pass=row)
     return decision
 
 

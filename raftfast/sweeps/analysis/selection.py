@@ -38,7 +38,7 @@ def ranked(
     return [point for point in points if point not in left_out] if left_out else points
 
 
-def means_nothing(result: SweepColumns, column: str) -> Bools:
+def inapplicable_mask(result: SweepColumns, column: str) -> Bools:
     """Return, for each finished point, whether its kind of trial cannot measure a column.
 
     If no point can measure it, the result is all False, unless the column is an election time. The
@@ -108,7 +108,7 @@ class GridColumn:
             points_in_order = ranked(result, name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
             columns = [numbers_of(result, column) for column in (name, *result.interval_of(name))]
-            meaningless = points[means_nothing(result, result.column(name))]
+            meaningless = points[inapplicable_mask(result, result.column(name))]
         if meaningless.size:
             is_kept = ~np.isin(points_in_order, meaningless)
             points_in_order = list(compress(points_in_order, is_kept))

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ..._util.array_types import Floats, Ints
-from ...statistics.differences import ALPHA, z_of
+from ...statistics.differences import ALPHA, critical_z
 
 
 class Ties(NamedTuple):
@@ -36,7 +36,7 @@ def find_ties(
     if winner_regret > 0:
         winner_variance = variances[winner, regrets[winner].argmax()]
     # The test is one-sided, with Bonferroni's correction.
-    z = z_of(2 * ALPHA / max(alternatives.size, 1))
+    z = critical_z(2 * ALPHA / max(alternatives.size, 1))
     gaps = regrets[alternatives] - winner_regret
     margins = z * np.sqrt(variances[alternatives] + winner_variance)
     least_gaps = (gaps - margins).max(axis=1)

@@ -25,7 +25,7 @@ from ...scenarios.named_strategies import CODE_FILE
 from ...scenarios.notation import is_one_value
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import STRATEGY
-from ...scenarios.settings import of_preset, whole_key
+from ...scenarios.settings import listing_preset_settings, whole_key
 from .axes import Axis, read_axes
 from .parser import SpecParser, with_preset
 from .spec import Spec
@@ -35,7 +35,7 @@ from .validation import Conflict
 _NAMED_MAX = 10
 
 
-def spec_of(
+def build_spec(
     given: Any,
     axes: Sequence[Axis],
     preset: str | None,
@@ -69,10 +69,10 @@ def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
     """Replace the code among an axis's values with its reference, and add that code to `codes`."""
     if not any(map(_is_object, _strategies_of(axis))) and not names_code(axis):
         return axis
-    from ...scenarios.strategy_code import all_loaded
+    from ...scenarios.strategy_code import load_strategies
 
     values = [value if _is_object(value) else str(value) for value in axis.columns[0]]
-    references, axis_codes = all_loaded(values)
+    references, axis_codes = load_strategies(values)
     codes.update(axis_codes)
     return replace(axis, columns=(references,))
 
@@ -118,7 +118,7 @@ def spec_arguments(
 def axes_of(vary: Mapping[str, Any], preset: str | None, formulas: Sequence[object]) -> list[Axis]:
     """Return the axes of `vary`, which may name settings and the parameters of formulas."""
     axes = []
-    with of_preset(preset):
+    with listing_preset_settings(preset):
         for name, values in plain_data(vary).items():
             key = as_parameter(name, formulas)
             for axis in read_axes({key: _values(key, values)}, [], None):

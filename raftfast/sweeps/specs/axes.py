@@ -26,7 +26,7 @@ from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
-from ...scenarios.rules import with_absolute_paths
+from ...scenarios.resolve import with_absolute_paths
 from ...scenarios.schema import DISTRIBUTIONS, EVENTS, KEYS, PARAMETERS, TABLES, dotted
 from ...scenarios.short_keys import full_key
 

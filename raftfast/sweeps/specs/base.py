@@ -104,7 +104,7 @@ class Base:
 
     @property
     def is_scenario(self) -> bool:
-        """Whether this base was created from a scenario file by `of_scenario`."""
+        """Whether this base was created from a scenario file by `scenario_stall_rates`."""
         return self.sources.file == _SELF
 
     def sources_of(self, values: Mapping[str, Any]) -> BaseSources:

@@ -19,7 +19,7 @@ from ...scenarios.distributions import Distribution, is_valid
 from ...scenarios.event_fields import shape_of
 from ...scenarios.given import Layer
 from ...scenarios.layers import from_keys
-from ...scenarios.rules import ParsedFiles, names_file, parse_value
+from ...scenarios.resolve import ParsedFiles, names_file, parse_value
 from .axes import BASE_KEYS, canonical
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...scenarios.corrections import LATEST, corrected_rules
+from ...scenarios.corrections import LATEST, behaviour_corrections
 from ...scenarios.preset import is_before
 from .spec import Spec
 
@@ -19,5 +19,5 @@ def corrections_since(spec: Spec, version: str) -> list[str]:
         examples.update(spec.distinct_points(table))
     names: list[str] = []
     for point in sorted(examples):
-        names += corrected_rules(spec.scenario(point), version)
+        names += behaviour_corrections(spec.scenario(point), version)
     return list(dict.fromkeys(names))

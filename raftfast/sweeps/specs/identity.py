@@ -13,9 +13,9 @@ from ..._util.error_messages import show
 from ...scenarios.description import OWN_UNIT
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.layers import merge_layers
-from ...scenarios.rules import ParsedFiles, names_file
+from ...scenarios.resolve import ParsedFiles, names_file
 from ...scenarios.schema import TIME_UNIT
-from ...scenarios.settings import is_setting, keys_behind, without_advice
+from ...scenarios.settings import is_setting, settings_by_key, without_advice
 from ...scenarios.sites import PLACES, SITE_LOSS
 from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
 from .base import Base
@@ -137,7 +137,7 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
     keys = {scenario_key(key) for key in varied}.union(*layers)
     if not any(is_setting(key) for key in keys):
         return {}
-    behind = keys_behind(base.all_layers())
+    behind = settings_by_key(base.all_layers())
     controlled = {}
     for i, values in enumerate(layers):
         for key, value in values.items():

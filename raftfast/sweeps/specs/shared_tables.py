@@ -20,7 +20,7 @@ from ...scenarios.consistency import CHECKS, INDEPENDENT_CHECKS
 from ...scenarios.description import TIMEOUT_KEYS
 from ...scenarios.given import Given
 from ...scenarios.independent_keys import Template, is_independent
-from ...scenarios.rules import DEPENDENT
+from ...scenarios.resolve import DEPENDENT
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, TIME_UNIT
 from ...scenarios.settings import is_setting

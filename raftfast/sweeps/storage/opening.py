@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from ..._util import moved
-from ..._util.arguments import for_caller
+from ..._util.arguments import add_argument_hint
 from ...errors import InputError, Notice
 from ...statistics.histograms import rows
 from ...version import VERSION
@@ -101,7 +101,7 @@ def _original_spec(store: Store, spec: Spec, place: str) -> Spec:
         keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
-        warnings.warn(f"{store.path}: {problem}; {for_caller(remedy)}", Notice, stacklevel=2)
+        warnings.warn(f"{store.path}: {problem}; {add_argument_hint(remedy)}", Notice, stacklevel=2)
     return begun_spec
 
 

@@ -30,7 +30,7 @@ from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
 from .corrected_rows import CorrectedRows
-from .meta_table import FIGURES
+from .meta_table import STALL_METRICS
 from .store import RowBlock, Store
 
 DERIVED = (*RANGES, *PART_KEYS)
@@ -38,7 +38,7 @@ DERIVED = (*RANGES, *PART_KEYS)
 
 NAME = "name"
 
-_ADDED = [f"{name}{end}" for name in FIGURES for end in ("", ".low", ".high")]
+_ADDED = [f"{name}{end}" for name in STALL_METRICS for end in ("", ".low", ".high")]
 _SHORTCUT_POINTS_MIN = 50
 _KEPT_MAX = 32  # The maximum number of cached columns.
 _ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
@@ -74,9 +74,9 @@ class PointTable:
         """The column with the names of the [[point]] tables, if any table has a name."""
         return [NAME] if any(name for name, _ in self.spec.parts.points) else []
 
-    def without_figures(self) -> int:
+    def count_without_stall_metrics(self) -> int:
         """Return the number of rows that lack the sweep's stall metrics."""
-        return self.columns(FIGURES[:1])[0].count(None) if self.added else 0
+        return self.columns(STALL_METRICS[:1])[0].count(None) if self.added else 0
 
     def outdated_stall_points(self) -> set[int]:
         """Return the points whose stalls an earlier release simulated with the keys of a fault."""

@@ -6,7 +6,6 @@ from matplotlib.dates import ConciseDateFormatter
 from matplotlib.figure import Figure
 
 from ..._util.units import DAY_S
-from ...output.plots.readouts import explain
 from ...output.plots.style import (
     COLOURS,
     FAINT,
@@ -16,7 +15,8 @@ from ...output.plots.style import (
     style,
     with_unit,
 )
-from ...output.plots.trade_off import LEAST, LEAST_NOTE, readout
+from ...output.plots.tooltips import explain
+from ...output.plots.trade_off import RATE_MIN, RATE_MIN_NOTE, readout
 from ..clusters.cluster_data import ClusterData
 from ..recommendation import Option, Recommendation
 
@@ -32,7 +32,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     `title` and `facts` are passed to `new_figure`.
     """
     options = advice.options
-    x = [max(LEAST, option.expectation.needless_per_month) for option in options]
+    x = [max(RATE_MIN, option.expectation.needless_per_month) for option in options]
     is_failover = advice.objective.goal == "failover" or not advice.supports("outage_ms_per_month")
 
     def downtime_s(option: Option) -> float:
@@ -49,7 +49,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; thin line: 95 % interval"
     interval = advice.counted_per_month or ()
     lowest = min([*x, *interval])
-    figure = new_figure(title, facts + (LEAST_NOTE if lowest <= LEAST else ""))
+    figure = new_figure(title, facts + (RATE_MIN_NOTE if lowest <= RATE_MIN else ""))
     axes = new_panels(figure)
     plain_log_axis(axes)
     axes.plot(x[:observed_count], y[:observed_count], color=COLOURS[0])
@@ -72,7 +72,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
             color=FAINT,
         )
     if advice.counted_per_month:
-        low, high = (max(LEAST, end) for end in advice.counted_per_month)
+        low, high = (max(RATE_MIN, end) for end in advice.counted_per_month)
         axes.hlines(downtime_s(advice.best), low, high, COLOURS[1], linewidth=1)
     for option, needless, option_downtime_s in zip(options, x, y, strict=True):
         is_best = option.settings == advice.best.settings

@@ -16,8 +16,8 @@ from ..clusters.cluster_data import ClusterData, changes
 from ..findings import Finding
 from ..places import PROFILES
 from ..recommendation import Option, Recommendation
-from .answer import headline, observed_period
 from .findings import describe_leader_changes, diagnosis, open_questions
+from .headline import headline, observed_period
 from .remarks import check_command, current_settings, describe_evidence, remarks
 
 _NAME_MAX = 30

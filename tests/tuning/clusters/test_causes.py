@@ -11,7 +11,7 @@ from raftfast.tuning.clusters.etcd_log import EtcdLog, RaftEvent
 from raftfast.tuning.clusters.log_times import LogClock
 from raftfast.tuning.clusters.term_history import TermHistory
 from raftfast.tuning.findings import findings
-from raftfast.tuning.inputs import evidence_of
+from raftfast.tuning.inputs import election_evidence
 from raftfast.tuning.output.findings import diagnosis, open_questions
 
 
@@ -217,7 +217,7 @@ def test_a_step_down_without_a_successor_is_no_change_but_rules_out_a_shorter_ti
     data = etcd(tmp_path, steps_down(100, 2))
     assert [x.cause for x in data.elections] == ["first"]
     assert [x.kind for x in findings(data, None)] == ["lost quorum"]
-    assert evidence_of(data).against_shorter == "unknown change"
+    assert election_evidence(data).against_shorter == "unknown change"
 
 
 def test_time_as_leader_counts_only_where_the_leader_has_a_log():

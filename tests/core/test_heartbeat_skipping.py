@@ -67,7 +67,7 @@ def test_random_clusters_with_cuts(seed):
 def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
     worker = Worker(engine_config(Scenario.preset(name, ["cluster.leader=0"]).under(cut)), "python")
     events = worker.run(1, 0, 1)[1]
-    assert worker.ensemble.quiet_time.events > 0.94 * events
+    assert worker.ensemble.heartbeat_skipping.events > 0.94 * events
 
 
 @pytest.mark.slow
@@ -101,7 +101,7 @@ def test_long_round_trips_and_pauses_do_not_prevent_skipping(keys, load):
     steady = {"preset": "etcd-3.5", "scenario.kind": "steady", "stop.duration_ms": 90_000}
     worker = Worker(engine_config(Scenario.from_dict(steady | keys | load)), "python")
     events = worker.run(1, 0, 1)[1]
-    assert worker.ensemble.quiet_time.events > 0.95 * events
+    assert worker.ensemble.heartbeat_skipping.events > 0.95 * events
 
 
 @pytest.mark.slow
@@ -139,7 +139,7 @@ def test_random_clusters_with_a_server_in_trouble(generator, seed):
 def test_most_events_beside_a_server_in_trouble_are_skipped(name, fault, share):
     worker = Worker(engine_config(Scenario.preset(name).under(fault)), "python")
     events = worker.run(1, 0, 1)[1]
-    assert worker.ensemble.quiet_time.events > share * events
+    assert worker.ensemble.heartbeat_skipping.events > share * events
 
 
 @pytest.mark.sampled
@@ -167,7 +167,7 @@ def test_every_kind_of_distribution_allows_skipping(distribution, key, in_tmp_pa
     scenario = Scenario.from_dict({**keys, key: distribution})
     worker = Worker(engine_config(scenario), "python")
     events = worker.run(1, 0, 1)[1]
-    assert worker.ensemble.quiet_time.events > 0.97 * events
+    assert worker.ensemble.heartbeat_skipping.events > 0.97 * events
     assert_shortcuts_change_nothing(scenario, 2)
 
 
@@ -193,7 +193,7 @@ def test_nearly_all_heartbeats_of_a_healthy_cluster_are_skipped(keys):
     scenario = Scenario.from_dict({**keys, "scenario.kind": "steady", "stop.duration_ms": 120_000})
     worker = Worker(engine_config(scenario), "python")
     events = worker.run(1, 0, 1)[1]
-    assert worker.ensemble.quiet_time.events > 0.98 * events
+    assert worker.ensemble.heartbeat_skipping.events > 0.98 * events
 
 
 @pytest.mark.parametrize(

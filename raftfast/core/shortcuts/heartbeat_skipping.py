@@ -55,7 +55,7 @@ Some servers need not follow the leader:
   events are still simulated (outsiders.py). This includes the heartbeats that a paused server
   handles when it resumes. A second leader prevents skipping unless it is paused.
 - Such a server may even reach the other servers, if their leases make them deny all its requests
-  (refused_campaigns.py).
+  (denied_campaigns.py).
 - If a minority of servers has links that lose at least a tenth of the messages, only the heartbeats
   to those servers are simulated (`mute_followers`). This requires pre-vote, and a strategy without
   rules.
@@ -85,16 +85,16 @@ from ..measurement.stop import Stop
 from ..primitives.functions import inline, make_packet, unlikely
 from ..protocol.free_running import FreeRunning
 from ..world.disks import Disks
+from .denied_campaigns import DeniedCampaigns
 from .heartbeat_gaps import HeartbeatGaps
 from .idle_connections import IdleConnections
 from .irregular_heartbeats import IrregularHeartbeats
 from .lost_heartbeats import LostHeartbeats
 from .outsiders import Outsiders
-from .refused_campaigns import DeniedCampaigns
 from .skipped_messages import SkippedMessages
 
 
-class QuietTime:
+class HeartbeatSkipping:
     """Skips uneventful heartbeats. `enabled` is False if the scenario never allows skipping.
 
     `obstacle` is the name of a field of `EngineConfig` that forbids skipping, or None.

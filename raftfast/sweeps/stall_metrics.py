@@ -14,12 +14,12 @@ from typing import Any, Literal
 
 from .._util.aliases import Progress
 from ..errors import Notice, RaftfastError
-from ..runs.long_run.stalls import Stalls, faultless_with_stalls, of_scenario, stall_event
+from ..runs.long_run.stalls import Stalls, faultless_with_stalls, scenario_stall_rates, stall_event
 from ..runs.long_run.trials import LongTrials, check_crashes
 from ..scenarios.scenario import Scenario
 from .executors import Executor
 from .specs.spec import Spec
-from .storage.meta_table import FIGURES
+from .storage.meta_table import STALL_METRICS
 from .storage.point_table import PointTable
 from .storage.store import Store
 
@@ -105,11 +105,11 @@ def _measure_stalls(stall_options: dict[str, Any], spec: Spec, point: int) -> li
     try:
         scenario = _stalling_scenario(stall_options, spec, point)
         expectation = LongTrials(
-            scenario, of_scenario(scenario), stall_options["crashes"]
+            scenario, scenario_stall_rates(scenario), stall_options["crashes"]
         ).expectation()
     except RaftfastError as error:
         return str(error)
     values: list[float] = []
-    for name in FIGURES:
+    for name in STALL_METRICS:
         values += [getattr(expectation, name), *expectation.interval(name)]
     return values

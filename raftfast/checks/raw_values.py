@@ -32,7 +32,7 @@ The median alone is unreliable, because split votes make it jump between two mod
 """
 
 
-class PlainTimes(NamedTuple):
+class RawTimes(NamedTuple):
     """The times of one measurement, in ms. A censored time is its bound, or inf in `high`.
 
     Attributes:
@@ -50,7 +50,7 @@ class PlainTimes(NamedTuple):
     are_enough: bool
 
     @classmethod
-    def of(cls, sample: Observed, *, are_means: bool = False) -> PlainTimes | None:
+    def of(cls, sample: Observed, *, are_means: bool = False) -> RawTimes | None:
         size = sample.size
         if not size:
             return None
@@ -64,7 +64,7 @@ class PlainTimes(NamedTuple):
         )
 
 
-class PlainSide(NamedTuple):
+class RawSide(NamedTuple):
     """The trials, elections or rounds of one side.
 
     Attributes:
@@ -76,7 +76,7 @@ class PlainSide(NamedTuple):
 
     size: int
     failures: int
-    times: Callable[[str], PlainTimes | None]
+    times: Callable[[str], RawTimes | None]
     mean: Callable[[str], Estimate] | None = None
 
     @property
@@ -100,7 +100,7 @@ ROUND_TERMS = FailureTerms("failed", "every round failed")
 
 
 @dataclass(frozen=True)
-class PlainValues:
+class RawValues:
     """The raw values of one part of a check, and the parameters of its fallback checks.
 
     Attributes:
@@ -119,8 +119,8 @@ class PlainValues:
     """
 
     blank: CheckResult
-    new: PlainSide
-    old: PlainSide | None
+    new: RawSide
+    old: RawSide | None
     off: Collection[str]
     primary_metric: str = "election_ms"
     terms: FailureTerms = ELECTION_TERMS
@@ -131,7 +131,7 @@ class PlainValues:
     timeout_ms: float = math.inf
     are_failures_errors: bool = False
 
-    def times(self, column: str) -> tuple[PlainTimes | None, PlainTimes | None]:
+    def times(self, column: str) -> tuple[RawTimes | None, RawTimes | None]:
         """Return the new times of a measurement, and the times of the baseline."""
         return self.new.times(column), self.old.times(column) if self.old else None
 
@@ -146,7 +146,7 @@ class PlainValues:
         )
 
 
-def simulated_values(record: Record, later: Record | None = None) -> PlainSide:
+def simulated_values(record: Record, later: Record | None = None) -> RawSide:
     """Return a record's raw values. A baseline's failures use the `later` run's time limit."""
     failures = record.censored
     if later is not None and later.censored and later.stop.horizon_ms < record.stop.horizon_ms:
@@ -154,8 +154,8 @@ def simulated_values(record: Record, later: Record | None = None) -> PlainSide:
         if change and change.reference:
             failures = round(change.reference * record.trials)
 
-    def times(column: str) -> PlainTimes | None:
-        return PlainTimes.of(record.histograms().observed(column, record.stop))
+    def times(column: str) -> RawTimes | None:
+        return RawTimes.of(record.histograms().observed(column, record.stop))
 
     def mean(column: str) -> Estimate:
         # As in a summary, the interval allows for outages that did not occur in these trials.
@@ -163,27 +163,27 @@ def simulated_values(record: Record, later: Record | None = None) -> PlainSide:
         sample = record.histograms().observed(column, record.stop, outage_ms)
         return sample.estimate(Metric.of(f"{column}.mean"))
 
-    return PlainSide(record.trials, failures, times, mean)
+    return RawSide(record.trials, failures, times, mean)
 
 
-def measured_values(side: Elections, earlier: Elections | None = None) -> PlainSide:
+def measured_values(side: Elections, earlier: Elections | None = None) -> RawSide:
     """Return measured raw values, minus any timer overhead that the `earlier` runs lack."""
 
-    def times(column: str) -> PlainTimes | None:
+    def times(column: str) -> RawTimes | None:
         metric = f"{column}.p50"
         if not applies_to(metric, side):
             return None
         if side.method.is_folder or side.method.is_summary:
             return _run_times(side, earlier)
-        return PlainTimes.of(without_limit(side.sample_of(metric)), are_means=side.are_means)
+        return RawTimes.of(without_limit(side.sample_of(metric)), are_means=side.are_means)
 
     if side.method.is_folder:
         failures, successes = failed_rounds(side)
-        return PlainSide(failures + successes, failures, times)
-    return PlainSide(side.size, side.failures, times)
+        return RawSide(failures + successes, failures, times)
+    return RawSide(side.size, side.failures, times)
 
 
-def _run_times(side: Elections, earlier: Elections | None) -> PlainTimes | None:
+def _run_times(side: Elections, earlier: Elections | None) -> RawTimes | None:
     """Return the medians of the runs or, with too few runs, the quartiles that the files report."""
     runs = side.runs
     medians_ms: Sequence[float] = values_ms(runs, "p50")
@@ -191,7 +191,7 @@ def _run_times(side: Elections, earlier: Elections | None) -> PlainTimes | None:
         return None
     if earlier is not None:
         medians_ms = without_timer(medians_ms, runs, earlier.runs)
-    median_times = PlainTimes.of(observed(np.array(medians_ms)))
+    median_times = RawTimes.of(observed(np.array(medians_ms)))
     if median_times is None or median_times.are_enough or side.method.is_folder:
         return median_times
     summaries = [run.statistics_ms for run in runs]
@@ -199,7 +199,7 @@ def _run_times(side: Elections, earlier: Elections | None) -> PlainTimes | None:
     lower_quartiles_ms = [statistics.get("p25") or math.inf for statistics in summaries]
     upper_quartiles_ms = [statistics.get("p75") or 0.0 for statistics in summaries]
     are_means = all(run.iterations != 1 for run in runs)
-    return PlainTimes(
+    return RawTimes(
         p17=min(minima_ms),
         low=min(median_times.low, *lower_quartiles_ms),
         median=median_times.median,

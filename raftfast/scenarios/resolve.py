@@ -362,7 +362,7 @@ def _is_set_by_user(key: str, merged: Given) -> bool:
     return key in merged and not is_preset(merged.layer(key).source)
 
 
-def written(resolved: Resolved) -> dict[str, Any]:
+def written_tables(resolved: Resolved) -> dict[str, Any]:
     """Return the scenario as TOML tables that list every key with a value, including defaults."""
     values = {key: written_value(resolved, key) for key in KEYS}
     return nested({key: value for key, value in values.items() if value is not None})

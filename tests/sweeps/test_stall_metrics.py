@@ -17,7 +17,7 @@ import raftfast
 from raftfast import InputError
 from raftfast.comparisons import prices
 from raftfast.scenarios import builtin
-from raftfast.sweeps.storage.meta_table import FIGURES
+from raftfast.sweeps.storage.meta_table import STALL_METRICS
 from raftfast.sweeps.storage.sql_schema import text_checksum
 
 from ..conftest import HAS_COMPILED
@@ -94,7 +94,7 @@ def test_each_metric_has_its_own_columns_and_the_given_crashes(monkeypatch):
         found = SimpleNamespace(**values, interval=lambda x: (values[x] - 1, values[x] + 2))
         return SimpleNamespace(expectation=lambda: found)
 
-    monkeypatch.setattr("raftfast.sweeps.stall_figures.LongTrials", long_trials)
+    monkeypatch.setattr("raftfast.sweeps.stall_metrics.LongTrials", long_trials)
     tables, reports = {"trials": 2, "sweep": {"cluster.nodes": [3, 5]}}, []
     options = {"stalls": (0.1, 100), "crashes_per_month": 7, "progress": reports.append}
     with raftfast.sweep(tables, jobs=1, executor="threads", **options) as points:
@@ -111,10 +111,12 @@ def simulated(monkeypatch):
     def long_trials(scenario, stalls, crashes):
         scenarios.append(scenario)
         count = float(len(scenarios))
-        found = SimpleNamespace(**dict.fromkeys(FIGURES, count), interval=lambda _: (count, count))
+        found = SimpleNamespace(
+            **dict.fromkeys(STALL_METRICS, count), interval=lambda _: (count, count)
+        )
         return SimpleNamespace(expectation=lambda: found)
 
-    monkeypatch.setattr("raftfast.sweeps.stall_figures.LongTrials", long_trials)
+    monkeypatch.setattr("raftfast.sweeps.stall_metrics.LongTrials", long_trials)
     return scenarios
 
 
@@ -141,7 +143,9 @@ def test_a_comparison_leaves_out_the_fault_as_a_sweep_does(simulated, monkeypatc
     monkeypatch.setattr(prices, "LongTrials", long_trials)
     stalled({"sweep": {"cluster.nodes": [5]}})
     cluster = raftfast.Scenario.from_dict({"trials": 1})
-    prices.prices_of({name: cluster.under(name) for name in builtin.names()}, (1, 100), jobs=1)
+    prices.estimate_trade_offs(
+        {name: cluster.under(name) for name in builtin.names()}, (1, 100), jobs=1
+    )
     assert simulated[1:] == [simulated[0]] * len(builtin.names())
 
 
@@ -163,7 +167,7 @@ def as_of_an_earlier_release(path, needless):
         rows = {f"figures of point {point}": needless[point] for point in meta.stall_metrics()}
     with closing(sqlite3.connect(path)) as db, db:
         for key, value in rows.items():
-            text = json.dumps([value] * 3 * len(FIGURES))
+            text = json.dumps([value] * 3 * len(STALL_METRICS))
             query = "UPDATE meta SET value = ?, checksum = ? WHERE key = ?"
             db.execute(query, (text, text_checksum(key, text), key))
 

@@ -17,7 +17,6 @@ from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
-from .readouts import explain
 from .style import (
     COLOURS,
     FAINT,
@@ -29,6 +28,7 @@ from .style import (
     plain_log_axis,
     style,
 )
+from .tooltips import explain
 
 _LIMIT_COLOUR = COLOURS[1]
 _SERIES = list(zip((COLOURS[0], *COLOURS[2:]), "osD^vP", strict=True))
@@ -141,11 +141,15 @@ def _draw_constraint(
     axes: Axes, recommendation: SweepRecommendation, limit: Limit, labels: Labels
 ) -> None:
     rows = list(labels.configurations)
-    column = limit.rule.column
+    column = limit.constraint.column
     worst = [limit.worst(row) for row in rows]
     value, low, high = (_factor(column) * estimates[rows, worst] for estimates in limit.estimates)
     ys = np.arange(len(rows))
-    bounds = [limit.rule.operand] if limit.rule.is_order else sorted(limit.rule.operand)
+    bounds = (
+        [limit.constraint.operand]
+        if limit.constraint.is_order
+        else sorted(limit.constraint.operand)
+    )
     bounds = [_factor(column) * bound for bound in bounds]
     for bound in bounds:
         axes.axvline(bound, color=_LIMIT_COLOUR, lw=1.2)

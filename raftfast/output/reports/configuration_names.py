@@ -12,9 +12,9 @@ from ...scenarios.range_parts import PART_KEYS, range_of
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, is_time
+from ...sweeps.analysis.configurations import is_condition
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
-from ...sweeps.analysis.settings import is_condition
 from .metrics import listed, rate_name
 from .point_cells import text
 
@@ -35,7 +35,7 @@ _CONDITIONS_COMPARED = 100
 _DIGITS_MAX = 6
 
 
-class SettingNames:
+class ConfigurationNames:
     """The names of the rows and the columns of a recommendation."""
 
     def __init__(self, recommendation: SweepRecommendation) -> None:
@@ -150,7 +150,7 @@ def format_value(value: float, column: str, *, has_unit: bool = True) -> str:
 
 def constrained_value_text(value: float, limit: Limit, *, has_unit: bool = True) -> str:
     """Like `format_value`, with enough digits to distinguish a count from its bound."""
-    column = limit.rule.column
+    column = limit.constraint.column
     written = format_value(value, column, has_unit=has_unit)
     if is_time(column) or Metric.of(column).is_share or math.isnan(value):
         return written
@@ -162,7 +162,7 @@ def constrained_value_text(value: float, limit: Limit, *, has_unit: bool = True)
 
 def constraint_text(limit: Limit) -> str:
     """Return a phrase such as "at most 1 needless election a month" or "p99<1s"."""
-    constraint = limit.rule
+    constraint = limit.constraint
     if constraint.column != NEEDLESS or constraint.sign not in ("<", "<="):
         return constraint.text
     bound = "at most" if constraint.sign == "<=" else "less than"

@@ -117,7 +117,7 @@ def test_heartbeats_are_skipped(strategy):
     config = engine_config(Scenario.from_dict(STALL).with_strategy(strategy))
     worker = worker_with("event loop", config, "python")
     worker.run(1, 0, 1)
-    assert worker.ensemble.quiet_time.events > 0
+    assert worker.ensemble.heartbeat_skipping.events > 0
 
 
 KEEPERS = {

@@ -12,16 +12,16 @@ from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
-from .document import Aside, Item, Strong, Table, TwoLines
-from .metrics import short_metric_name
-from .point_cells import cells_of, key_names
-from .setting_names import (
-    SettingNames,
+from .configuration_names import (
+    ConfigurationNames,
     constrained_value_text,
     format_value,
     quantity,
     slowdown_text,
 )
+from .document import Aside, Item, Strong, Table, TwoLines
+from .metrics import short_metric_name
+from .point_cells import cells_of, key_names
 from .table_width import TableLayout
 
 _WINNER, _TIED, _FAILING, _BEST_OF_EACH = ">", "~", "x", "*"
@@ -59,7 +59,7 @@ def shown_rows(
     return [*first, *(row for row in rows if row not in first)]
 
 
-def configuration_table(names: SettingNames, rows: Sequence[int], width: float) -> list[Item]:
+def configuration_table(names: ConfigurationNames, rows: Sequence[int], width: float) -> list[Item]:
     """Return a title, the table and its legend.
 
     If there is no room for each condition, the table has the smallest and the largest value.
@@ -88,7 +88,7 @@ def configuration_table(names: SettingNames, rows: Sequence[int], width: float) 
     return [f"{title}:", table, Aside(_legend(recommendation, [*first, *middle]))]
 
 
-def _key_columns(names: SettingNames, rows: Sequence[int]) -> list[Column]:
+def _key_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]:
     """Return the columns of the marks, the choices and the constraints."""
     recommendation = names.recommendation
     tied = set(recommendation.decision.tied)
@@ -100,7 +100,7 @@ def _key_columns(names: SettingNames, rows: Sequence[int]) -> list[Column]:
     return columns + [_constraint_column(names, limit, rows) for limit in recommendation.limits]
 
 
-def _condition_columns(names: SettingNames, rows: Sequence[int]) -> list[Column]:
+def _condition_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]:
     recommendation = names.recommendation
     results = recommendation.estimates.value[list(rows)].T
     if len(results) == 1:
@@ -144,9 +144,9 @@ def _column(recommendation: SweepRecommendation, heading: str, values: Sequence[
     return heading, [format_value(value, recommendation.by, has_unit=False) for value in values]
 
 
-def _constraint_column(names: SettingNames, limit: Limit, rows: Sequence[int]) -> Column:
-    heading = short_metric_name(limit.rule.column)
-    if limit.rule.column == NEEDLESS:
+def _constraint_column(names: ConfigurationNames, limit: Limit, rows: Sequence[int]) -> Column:
+    heading = short_metric_name(limit.constraint.column)
+    if limit.constraint.column == NEEDLESS:
         heading = "needless a month"
     elif names.conditions:
         heading = f"worst {heading}"

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..._util.wording import joined, time
 from ...comparisons.metric_rows import Comparison, too_few_for_same
-from ...comparisons.metrics import OF_LEASES
+from ...comparisons.metrics import LEASE_COLUMNS
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
@@ -32,7 +32,7 @@ _MUCH_SLOWER = 1.25
 Pairs = Sequence["PairwiseResult"]
 
 
-class ComparisonAnswer:
+class ComparisonSummary:
     """The main findings of a comparison, as sentences."""
 
     def __init__(self, compared: Compared) -> None:
@@ -186,7 +186,7 @@ class ComparisonAnswer:
         for side in self.compared.sides:
             if side.result is not None:
                 # The digest leaves out the leases.
-                leases = [side.result.histograms().total(column) for column in OF_LEASES]
+                leases = [side.result.histograms().total(column) for column in LEASE_COLUMNS]
                 groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
         return [names for names in groups.values() if len(names) > 1]
 

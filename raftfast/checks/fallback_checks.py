@@ -16,7 +16,7 @@ from ..statistics.counts import binomial_tail
 from ..statistics.differences import ALPHA, UNKNOWN, count_difference
 from ..statistics.metric import Metric
 from ..statistics.summary import wilson
-from .plain_values import PlainValues
+from .raw_values import RawValues
 from .result import RUNS, CheckResult
 from .thresholds import ALL, BREACHED, UNCHECKED, UNDECIDED, Threshold
 
@@ -26,7 +26,9 @@ _ORIGIN = "(for every check)"
 _HOW_TO_WAIVE = 'which is allowed only if this metric has a looser threshold or is "off"'
 
 
-def with_floor(results: list[CheckResult], values: PlainValues, looks: int) -> list[CheckResult]:
+def apply_fallback_checks(
+    results: list[CheckResult], values: RawValues, looks: int
+) -> list[CheckResult]:
     """Return the results of one part, plus any breaches that the fallback checks find.
 
     `looks` is the number of times that a growing sample may be checked.
@@ -42,7 +44,7 @@ def with_floor(results: list[CheckResult], values: PlainValues, looks: int) -> l
     return results
 
 
-def has_too_few_values(results: list[CheckResult], values: PlainValues) -> bool:
+def has_too_few_values(results: list[CheckResult], values: RawValues) -> bool:
     """Return whether a time without a threshold has too few values for the fallback checks."""
     for column in _checked_columns(results, values):
         new, old = values.times(column)
@@ -52,7 +54,7 @@ def has_too_few_values(results: list[CheckResult], values: PlainValues) -> bool:
     return False
 
 
-def has_doubled_median(results: list[CheckResult], values: PlainValues) -> bool:
+def has_doubled_median(results: list[CheckResult], values: RawValues) -> bool:
     """Return whether the median of a time that no test covers has doubled, even if by chance."""
     for column in _checked_columns(results, values):
         if any(result.counted != RUNS for result in _slowdown_results(column, results)):
@@ -64,7 +66,7 @@ def has_doubled_median(results: list[CheckResult], values: PlainValues) -> bool:
 
 
 def _failure_breach(
-    results: list[CheckResult], values: PlainValues, level: float
+    results: list[CheckResult], values: RawValues, level: float
 ) -> CheckResult | None:
     """Return a breach if everything failed, or if failures clearly exceed the baseline's."""
     new, old = values.new, values.old
@@ -115,7 +117,7 @@ def _failure_breach(
     return breach if breach.counted == RUNS else replace(breach, ends=interval)
 
 
-def _absolute_breach(result: CheckResult, values: PlainValues) -> CheckResult | None:
+def _absolute_breach(result: CheckResult, values: RawValues) -> CheckResult | None:
     """Return a breach if a metric and nearly all of its times exceed an absolute threshold."""
     threshold = result.threshold
     metric = Metric.of(result.metric)
@@ -134,7 +136,7 @@ def _absolute_breach(result: CheckResult, values: PlainValues) -> CheckResult | 
 
 
 def _doubling_breach(
-    column: str, results: list[CheckResult], values: PlainValues
+    column: str, results: list[CheckResult], values: RawValues
 ) -> CheckResult | None:
     """Return a breach if the central values of a time have doubled."""
     new, old = values.times(column)
@@ -159,7 +161,7 @@ def _doubling_breach(
 
 
 def _doubled_mean_breach(
-    column: str, results: list[CheckResult], values: PlainValues
+    column: str, results: list[CheckResult], values: RawValues
 ) -> CheckResult | None:
     """Return a breach if the mean time without a leader has more than doubled.
 
@@ -187,7 +189,7 @@ def _doubled_mean_breach(
     return replace(breach, at_least=(None, new.at_least), words=message)
 
 
-def _checked_columns(results: list[CheckResult], values: PlainValues) -> list[str]:
+def _checked_columns(results: list[CheckResult], values: RawValues) -> list[str]:
     """Return the primary metric, and each time with an explicit relative upper threshold."""
     if values.old is None:
         return []
@@ -210,7 +212,7 @@ def _is_explained(column: str, results: list[CheckResult]) -> bool:
 
 
 def _allowed_ms(
-    column: str, time_ms: float, results: list[CheckResult], values: PlainValues
+    column: str, time_ms: float, results: list[CheckResult], values: RawValues
 ) -> float:
     """Return twice the baseline's time, or more if one of the user's thresholds allows more."""
     doubled_ms = 2 * values.growth * time_ms or values.allowed_after_zero_ms

@@ -8,7 +8,7 @@ be tuned, with its default settings, three and five members, and each kind of st
 
 The table shows the predicted elections per month, their relative difference from the simulation,
 and its standard error. The difference is missing if there were hardly any elections, or if an
-election never ended. PySyncObj takes minutes, because its heartbeats cannot be skipped.
+election never ended. PySyncObj takes minutes.
 """
 
 from __future__ import annotations

@@ -77,7 +77,9 @@ def show(value: object, width: int = 60) -> str:
     try:
         text = json.dumps(value, ensure_ascii=False, default=str)
     except (TypeError, ValueError):  # Python does not print integers of over 4300 digits.
-        text = "of thousands of digits" if isinstance(value, int) else f"({kind_of(value)})"
+        text = (
+            "of thousands of digits" if isinstance(value, int) else f"({type_description(value)})"
+        )
     return text if len(text) <= width else text[: width - 3] + "..."
 
 
@@ -90,7 +92,7 @@ def listed(names: Iterable[str], separator: str = ", ") -> str:
     return separator.join(names[:count]) + more
 
 
-def kind_of(value: object) -> str:
+def type_description(value: object) -> str:
     """Return the name of a value's type for error messages, such as "string" or "list"."""
     if value is None:
         return "null"
@@ -141,7 +143,7 @@ def suggestions(word: str, valid_names: Sequence[str]) -> list[str]:
 
 def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
     """Return the error text for an invalid value, suggesting a similar choice if there is one."""
-    actual_type = kind_of(value)
+    actual_type = type_description(value)
     article = {"null": "", "true or false": "", "object": "an "}.get(actual_type, "a ")
     has_expected_type = actual_type in expected or (actual_type == "string" and '"' in expected)
     type_note = "" if has_expected_type else f", not {article}{actual_type}"

@@ -14,6 +14,8 @@ from typing import Any
 
 MODULES = {
     "checks.checking": "checks.runner",
+    "checks.floor": "checks.fallback_checks",
+    "checks.plain_values": "checks.raw_values",
     "checks.verdict": "checks.api",
     "clusters": "tuning.clusters",
     "clusters.reading": "tuning.clusters.cluster_files",
@@ -28,35 +30,54 @@ MODULES = {
     "comparisons.ranking": "sweeps.analysis.best_points",
     "comparisons.regions": "sweeps.analysis.regions",
     "comparisons.selection": "sweeps.analysis.selection",
+    "core.shortcuts.quiet_time": "core.shortcuts.heartbeat_skipping",
+    "core.shortcuts.refused_campaigns": "core.shortcuts.denied_campaigns",
     "histograms": "statistics.histograms",
     "live": "runs.live",
     "notebook": "_util.displayed",
     "output.plots.measured": "output.plots.elections",
+    "output.plots.readouts": "output.plots.tooltips",
+    "output.plots.settings": "output.plots.configurations",
+    "output.reports.comparison_answer": "output.reports.comparison_summary",
     "output.reports.failovers": "harness.report",
     "output.reports.leaderboard": "ranking.report",
     "output.reports.measured": "output.reports.elections",
+    "output.reports.prices": "output.reports.trade_offs",
     "output.reports.ranking": "output.reports.best_points",
+    "output.reports.setting_names": "output.reports.configuration_names",
+    "output.reports.settings_table": "output.reports.configuration_table",
     "output.reports.tuning": "tuning.output.report",
+    "output.reports.words": "output.reports.descriptions",
+    "readers.column_doubts": "readers.column_ambiguities",
     "runs.convergence": "ranking.convergence",
+    "scenarios.rules": "scenarios.resolve",
     "specs": "sweeps.specs",
+    "sweeps.analysis.settings": "sweeps.analysis.configurations",
     "sweeps.rows": "sweeps.results",
+    "sweeps.stall_figures": "sweeps.stall_metrics",
     "sweeps.store": "sweeps.storage.store",
     "sweeps.sweeping": "sweeps.runner",
     "tuning.expectation": "runs.long_run.expectation",
+    "tuning.output.answer": "tuning.output.headline",
     "tuning.tune": "tuning.api",
 }
 """A map from each moved module's old path to its current path, both relative to `raftfast`.
 
-The table lists the old paths that appeared in documentation, in pickles or in public types. A
-folder stands for all its modules.
+Old paths can appear in users' imports and in pickles. A folder stands for all its modules.
 """
 
 _NAMES = {
+    ("checks.plain_values", "PlainSide"): "RawSide",
+    ("checks.plain_values", "PlainTimes"): "RawTimes",
+    ("checks.plain_values", "PlainValues"): "RawValues",
     ("comparisons.comparing", "Interrupted"): "ComparisonInterrupted",
     ("comparisons.leaderboard.entrants", "Setting"): "KeyValues",
     ("comparisons.ranking", "Ranking"): "BestPoints",
     ("comparisons.ranking", "rank"): "best_points",
+    ("core.shortcuts.quiet_time", "QuietTime"): "HeartbeatSkipping",
+    ("output.reports.comparison_answer", "ComparisonAnswer"): "ComparisonSummary",
     ("output.reports.ranking", "RankingReport"): "BestPointsReport",
+    ("output.reports.setting_names", "SettingNames"): "ConfigurationNames",
     ("sweeps.sweeping", "Progress"): "SweepProgress",
     ("sweeps.sweeping", "Report"): "OnProgress",
 }

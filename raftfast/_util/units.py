@@ -57,7 +57,7 @@ _RATE = re.compile(r"(.+?)\s*(?:/|\bper\b|\ban?\b)\s*([^\W\d_]+)", re.IGNORECASE
 def split(text: str) -> tuple[str, str] | None:
     """Split a quantity into its number and its unit. Return None if the text is not a quantity."""
     match = _QUANTITY.fullmatch(text.strip())
-    return None if match is None or value_of(match[1]) is None else (match[1], match[2])
+    return None if match is None or parse_decimal(match[1]) is None else (match[1], match[2])
 
 
 def readings(number: str) -> tuple[str, str] | None:
@@ -89,7 +89,7 @@ def decimal_mark(number: str) -> str | None:
     return next((mark for mark in ".," if mark in number), None)
 
 
-def value_of(number: str, decimal: str = ".") -> float | None:
+def parse_decimal(number: str, decimal: str = ".") -> float | None:
     """Return the value of a number, or None if the string is not a number.
 
     A thousands separator must be followed by exactly three digits. For an ambiguous number such as
@@ -138,7 +138,7 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
     if unit == "M" and units is TIMES_MS:
         notice = f'{number}M is read as {number} minutes; for months, write "{number} months"'
         warnings.warn(notice, Notice, stacklevel=2)
-    value = value_of(number) or 0.0
+    value = parse_decimal(number) or 0.0
     # Divide instead of multiplying by a factor such as 0.01, which would add a rounding error.
     return value * factor if factor >= 1 else value / round(1 / factor)
 

@@ -30,7 +30,7 @@ from ..statistics.breaches import Limit
 from ..statistics.metric import Metric
 from .evaluate_measured import evaluate_measured
 from .result import RUNS, CheckResult, Reason
-from .significance import limits_of
+from .significance import threshold_limits
 from .thresholds import (
     BREACHED,
     OK,
@@ -149,7 +149,7 @@ def judgements(threshold: Threshold, sides: Sequence[Elections]) -> list[Judgeme
     """Evaluate each bound of a threshold on a time metric."""
     old = sides[0].runs if threshold.is_relative else ()
     statistic = Metric.of(threshold.metric).statistic
-    return [judge(old, sides[-1].runs, statistic, bound) for bound in limits_of(threshold)]
+    return [judge(old, sides[-1].runs, statistic, bound) for bound in threshold_limits(threshold)]
 
 
 def _check_times(

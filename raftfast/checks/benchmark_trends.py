@@ -137,7 +137,7 @@ class _StepSearch:
 def _change(old: Elections, new: Elections, metric: str, thresholds: Sequence[Threshold]) -> str:
     """Return the verdict under the metric's thresholds, or under the default tolerance."""
     if not thresholds:
-        return benchmark_runs.change_of(old, new, metric).verdict
+        return benchmark_runs.benchmark_change(old, new, metric).verdict
     forward = _statuses(thresholds, old, new)
     if BREACHED in forward:
         return SLOWER
@@ -174,7 +174,7 @@ def _time_verdict(trend: Trend, sides: Sides, thresholds: ByMetric) -> str:
     if trend.limit or benchmark_runs.are_runs(sides.values()):
         return _change(first, last, trend.metric, slowdown_thresholds(thresholds, trend.metric))
     if trend.metric == MEAN and benchmark_runs.are_single_means([first, last]):
-        verdict = benchmark_runs.change_of(first, last, MEAN, SINGLE_VALUE_TOLERANCE).verdict
+        verdict = benchmark_runs.benchmark_change(first, last, MEAN, SINGLE_VALUE_TOLERANCE).verdict
         if verdict in (SLOWER, FASTER):
             return verdict
     if trend.total is None:

@@ -29,7 +29,7 @@ def versions_in_git(
 
     def parse(commit: git.Commit, content: bytes, *, whole: bool) -> Baseline:
         source = f"{commit.id[:7]}:{commit.path}"
-        return Baseline.of_content(content, source, read_times, whole=whole)
+        return Baseline.from_content(content, source, read_times, whole=whole)
 
     def load(commit: git.Commit) -> Baseline:
         return parse(commit, next(git.contents(path, [commit])), whole=True)

@@ -62,7 +62,7 @@ def locate_key(source: str, scenario: Scenario, key: str) -> Place:
     the result is the line that names the preset or the scenario.
     """
     tables, check_statements = _read(source)
-    number = _number(tables, source, source_of(source, scenario.name))
+    number = _number(tables, source, error_source(source, scenario.name))
     if number is None:
         return Place(source)
     places: list[tuple[str, int | None, list[_Statement]]] = [(source, number, check_statements)]
@@ -91,7 +91,7 @@ def locate_error(error: InputError, checklist: str) -> Place | None:
     tables, statements = _read(path)
     number = _number(tables, path, error.source)
     key = error.key or ""
-    if error.source == source_of(path):
+    if error.source == error_source(path):
         key = f"{_MEASURED}.{key}"
     elif number is None and error.source != path:
         return None
@@ -113,7 +113,7 @@ def _number(tables: Mapping[str, Any], path: str, source: str | None) -> int | N
     if not isinstance(scenarios, list):
         return None
     for i, table in enumerate(scenarios):
-        if isinstance(table, Mapping) and source_of(path, table.get("name", "")) == source:
+        if isinstance(table, Mapping) and error_source(path, table.get("name", "")) == source:
             return i
     return None
 
@@ -206,6 +206,6 @@ def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[s
             yield from dotted_items(value, key)
 
 
-def source_of(path: str, scenario: object = None) -> str:
+def error_source(path: str, scenario: object = None) -> str:
     """Return the error source for a check file's [[scenario]] table or [measured] table."""
     return f"{path}: measured" if scenario is None else f"{path}: scenario {show(scenario)}"

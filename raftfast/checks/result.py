@@ -22,7 +22,7 @@ from .thresholds import (
     Threshold,
     ThresholdEvidence,
     more_trials,
-    status_of,
+    threshold_status,
 )
 
 CHANGED = "changed"
@@ -107,7 +107,7 @@ class CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""
         if self.status:
             return self
-        status = status_of(self.evidence, factor)
+        status = threshold_status(self.evidence, factor)
         is_rank_breach = self.rank_p is not None and self.rank_p < level
         if status == UNDECIDED and is_rank_breach:
             message = f"p = {self.rank_p:.2g} in an exact rank test"
@@ -182,7 +182,7 @@ class CheckResult:
             )
             size = f"{number(100 * (bound + detectable_change) / abs(self.reference), 2)} %"
         else:
-            size = number(bound + detectable_change, 2) + unit_of(self.metric)
+            size = number(bound + detectable_change, 2) + unit_suffix(self.metric)
         return f"these {self.counted} would probably have shown a {direction} of {size}"
 
     @property
@@ -247,7 +247,7 @@ class CheckResult:
         """Return the unit of `values` with a leading space, and the factor that it stands for."""
         values = [value for value in (self.reference, self.value, *self.at_least) if value]
         if self.benchmark is None or not values or not Metric.of(self.metric).is_time:
-            return unit_of(self.metric), 1.0
+            return unit_suffix(self.metric), 1.0
         unit, unit_ms = fitting_unit(min(values))
         return f" {unit}", unit_ms
 
@@ -316,7 +316,7 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
         unit = " %"
     else:
         scale = 1.0
-        unit = unit_of(metric)
+        unit = unit_suffix(metric)
     scaled_interval = [None if end is None else scale * end for end in interval]
     if reference > 0:  # No metric can fall below 0.
         scaled_interval = [None if end is None else max(end, -100.0) for end in scaled_interval]
@@ -330,7 +330,7 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
     return shown if scaled_interval == [None, None] else f"{shown} ({low} to {high}{unit})"
 
 
-def unit_of(metric: str) -> str:
+def unit_suffix(metric: str) -> str:
     """Return a metric's unit with a leading space, or an empty string for counts and rates."""
     if Metric.of(metric).is_time:
         return " ms"

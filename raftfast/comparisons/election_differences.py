@@ -17,7 +17,7 @@ from ..statistics.differences import (
 from ..statistics.means import mean_difference, moment_difference
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
-from .elections import CENSORED, INCIDENT_RATES, Elections, election_estimate, hits_of
+from .elections import CENSORED, INCIDENT_RATES, Elections, election_estimate, metric_hits
 
 
 def difference_between(
@@ -62,7 +62,7 @@ def election_difference(
         old_ms = np.minimum(before.by_trial, longest)
         new_ms = np.minimum(after.by_trial, longest)
         return mean_difference(old_ms, new_ms, paired=False, alpha=alpha, also_pooled=True)
-    old, new = hits_of(metric, before), hits_of(metric, after)
+    old, new = metric_hits(metric, before), metric_hits(metric, after)
     hits = int(old.sum()), int(new.sum())
     sizes = old.size, new.size
     if metric in INCIDENT_RATES:

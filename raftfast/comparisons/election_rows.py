@@ -82,7 +82,7 @@ def compare_benchmarks(
         compared.append(
             Compared(
                 reference=reference,
-                sides=tuple(side_of(name, sides[name]) for name in reference_first),
+                sides=tuple(measured_side(name, sides[name]) for name in reference_first),
                 pairs=tuple(benchmark_pairs),
                 band=band,
                 correction=correction,
@@ -128,7 +128,7 @@ def has_overall_verdicts(compared: Compared) -> bool:
     return True
 
 
-def side_of(name: str, measured: Elections) -> Side:
+def measured_side(name: str, measured: Elections) -> Side:
     return Side(
         name, measured.size, None, measured.failures, 0, times=measured.sample, measured=measured
     )

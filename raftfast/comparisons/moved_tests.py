@@ -28,7 +28,7 @@ def with_latest_paths(sides: Sequence[Mapping[str, Elections]]) -> list[dict[str
         renamed_side = {}
         for name, times in side.items():
             if name in moved_to:
-                paths = _path_of(name), _path_of(moved_to[name])
+                paths = _test_path(name), _test_path(moved_to[name])
                 renamed_side[moved_to[name]] = times._replace(
                     method=replace(times.method, move=paths)
                 )
@@ -50,7 +50,7 @@ def _names_by_test(side: Mapping[str, Elections]) -> dict[str, list[str]]:
     return names
 
 
-def _path_of(name: str) -> str:
+def _test_path(name: str) -> str:
     return name.partition("::")[0]
 
 

@@ -27,7 +27,7 @@ from ..runs.meaning import inapplicability, warn_of_inapplicable_metrics
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import key_among
-from ..statistics.columns import digest_of
+from ..statistics.columns import run_digest
 from ..statistics.differences import UNKNOWN, Difference, Ends, quotient
 from ..statistics.intervals import Z
 from ..statistics.metric import full_metric
@@ -37,7 +37,7 @@ from .metric_rows import BAND, Comparison, Differences, Trials, find
 from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
 from .sides import HistogramColumns
 from .verdicts import excludes_zero
-from .winner import GROUPS_MAX, ties_of
+from .winner import GROUPS_MAX, find_tied_sides
 
 if TYPE_CHECKING:
     from ..scenarios.schema import Stop
@@ -191,11 +191,11 @@ def _with_ties(
         ties = None
         if len(pairs) > 1:
             points = _read(result, group.starting_with(compared.reference), result.has_samples)
-            ties = ties_of(compared, pairs, [_unpacked(point)[1] for point in points])
+            ties = find_tied_sides(compared, pairs, [_unpacked(point)[1] for point in points])
         yield from (replace(pair, ties=ties) for pair in pairs)
 
 
-def text_of(value: object) -> str:
+def command_line_value(value: object) -> str:
     """Format a value in command-line syntax, which is TOML without quotes around strings."""
     return value if isinstance(value, str) else inline(value)
 
@@ -210,7 +210,7 @@ def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGr
         values = dict(spec.point(point).values)
         if by not in values or point in failed:
             continue
-        name = text_of(values.pop(by))
+        name = command_line_value(values.pop(by))
         group = by_key.setdefault(canonical(values), _PointGroup(values, {}))
         group.points.setdefault(name, point)
     return list(by_key.values())
@@ -296,7 +296,7 @@ def _unpacked(point: _StoredPoint) -> tuple[Side, Trials]:
     name, whole, stop, seed, has_leases, samples = point
     stored = whole.histograms()
     violations = stored.total("violations")
-    digest = digest_of(whole.trials, [whole.blocks])
+    digest = run_digest(whole.trials, [whole.blocks])
     side = Side(name, whole.trials, seed, stored.censored, violations, digest, point=whole.point)
     if samples is None:
         return side, Trials(HistogramColumns(stored), stop, None, has_leases)

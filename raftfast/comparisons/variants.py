@@ -29,7 +29,7 @@ from ..scenarios.source import Source
 from ..sweeps.specs.axes import Axis
 from ..sweeps.storage.database import is_database
 from .strategies import is_strategy, listed
-from .sweep_points import text_of
+from .sweep_points import command_line_value
 
 _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
@@ -70,7 +70,7 @@ class Variant(Generic[AnySource]):
     varied: tuple[str, ...] = ()
 
 
-def sides_of(
+def build_sides(
     items: Sequence[Any], common: AnySource, axes: Sequence[Axis], strategies: Sequence[Any] = ()
 ) -> list[Variant[AnySource]]:
     """Return the sides in order. `items` are bases and strategies, and `common` applies to all."""
@@ -278,7 +278,7 @@ def _text(value: Any, scenario: Scenario) -> str:
     """Return a value as the user would type it, with paths relative to the working directory."""
     if not isinstance(value, str) and is_strategy(value):
         return str(scenario.strategy)
-    return text_of(value).replace(f"{Path.cwd()}{os.sep}", "")
+    return command_line_value(value).replace(f"{Path.cwd()}{os.sep}", "")
 
 
 def full_reference(reference: str, names: Sequence[str]) -> str:

@@ -142,7 +142,7 @@ def _trials_to_fit_band(difference: Difference, trials: int, band: float, z: flo
     return further_trials(trials, z / overshoot, z, sure=0.0)
 
 
-def words(
+def verdict_phrase(
     metric: str, difference: Difference, verdict_name: str, band: float, more: int | None
 ) -> str:
     """Return the verdict as a phrase, such as "7.3 % faster"."""

@@ -16,7 +16,7 @@ GROUPS_MAX = 12
 """The largest number of groups of sweep points that are shown individually with a winner."""
 
 
-def costs_of(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
+def side_costs(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
     """Return a cost for the reference and each other side. Lower is better, and inf is unknown."""
     rows = [_find_row(pair, metric) for pair in pairs]
     reference = next(row.reference for row in rows if row and row.metric == metric)
@@ -43,7 +43,7 @@ def _find_row(pair: PairwiseResult, metric: str) -> Comparison | None:
     return None
 
 
-def ties_of(
+def find_tied_sides(
     compared: Compared, pairs: Sequence[PairwiseResult], sides: Sequence[Trials]
 ) -> dict[str, list[bool]]:
     """Return, for each shown metric and each side, whether the side may be as good as the best.
@@ -55,7 +55,8 @@ def ties_of(
     metrics = [metric for metric in shown if metric not in AGAINST]
     count = len({unrestricted_name(metric) for metric in metrics})
     return {
-        metric: _ties(compared, sides, metric, costs_of(pairs, metric), count) for metric in metrics
+        metric: _ties(compared, sides, metric, side_costs(pairs, metric), count)
+        for metric in metrics
     }
 
 

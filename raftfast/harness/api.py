@@ -15,7 +15,7 @@ from .._util.arguments import naming_arguments
 from .._util.error_messages import reject_arguments
 from .._util.outputs import declared_output
 from .._util.printable import as_argument
-from ..checks.thresholds import read_measured, reject_minimum, table_of
+from ..checks.thresholds import parse_threshold_table, read_measured, reject_minimum
 from ..comparisons.election_rows import compare_benchmarks, has_overall_verdicts
 from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
@@ -202,7 +202,9 @@ def _gate_rules(
     if strict and not suite:
         raise InputError("needs suite=True; otherwise, pass it to raftfast.check", key="strict")
     if not isinstance(thresholds, Mapping):
-        thresholds = table_of([thresholds] if isinstance(thresholds, str) else thresholds or ())
+        thresholds = parse_threshold_table(
+            [thresholds] if isinstance(thresholds, str) else thresholds or ()
+        )
     return GateRules(reject_minimum(read_measured(thresholds, None)), check, strict)
 
 

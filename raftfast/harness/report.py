@@ -19,7 +19,7 @@ from ..output.reports.document import (
     Strong,
     Table,
 )
-from ..output.reports.elections import INCIDENT_NAMES, FilesReport, defects, noun_of
+from ..output.reports.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
 from ..output.reports.run import quantile_table, statistic_rows
 from ..readers.method import LEADER_CHANGED, RESTARTS
 from ..statistics.intervals import PERCENTILES
@@ -87,7 +87,7 @@ def caveats(measured: Failovers) -> Iterator[str]:
     rows = measured.failovers
     if short_lived := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
         yield (
-            f"In {counted(short_lived, noun_of(measured.method))} of {name}, the first new "
+            f"In {counted(short_lived, row_noun(measured.method))} of {name}, the first new "
             f"leader lasted less than {measured.method.hold_ms:g} ms. election_ms ends at that "
             "leader, and "
             "failover_ms at the first leader that lasted."
@@ -120,13 +120,13 @@ def _write_caveats(measured: Failovers) -> Iterator[str]:
         )
         if lagged := sum(row.writes_lagged for row in measured.failovers):
             yield (
-                f"In {counted(lagged, noun_of(measured.method))} of {measured.name}, the machine "
+                f"In {counted(lagged, row_noun(measured.method))} of {measured.name}, the machine "
                 "was too busy to keep that interval, so committed_ms is coarser."
             )
         early = (measured["committed_ms"] + _LOG_DELAY_MS < measured.election_ms).sum()
         if early and measured.probe_ms is None:
             yield (
-                f"In {counted(early, noun_of(measured.method))} of {measured.name}, `write` "
+                f"In {counted(early, row_noun(measured.method))} of {measured.name}, `write` "
                 "succeeded before there was a new leader. Check that it waits for the commit."
             )
 
@@ -139,7 +139,7 @@ class FailoversReport(Report):
         self.is_partial = is_partial
         self.summary = measured.summary()
         self.are_stalls = measured.method.stall_ms is not None
-        self.noun = noun_of(measured.method)
+        self.noun = row_noun(measured.method)
         self.elections = measured.elections
         self.main = "failover_ms" if self.elections.has_distinct("failover_ms") else "election_ms"
 

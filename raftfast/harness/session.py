@@ -60,7 +60,7 @@ def _version(system: System) -> str:
         return processes.folder if name == "dir" else 1
 
     with closing(ProcessGroups()) as processes:
-        words = system.words("version", any_value)
+        words = system.arguments("version", any_value)
         environment = command_environment(system, any_value)
         succeeded, output = processes.run(words, processes.folder, environment, system.limit_s)
     if not succeeded:

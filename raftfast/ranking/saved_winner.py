@@ -9,7 +9,7 @@ from typing import Any
 from .._util import toml
 from ..errors import InputError
 from ..scenarios import resolve
-from ..scenarios.description import preset_of
+from ..scenarios.description import find_preset
 from ..scenarios.scenario import Scenario, toml_sections
 
 Tables = dict[str, Any]
@@ -30,7 +30,7 @@ def winner_file(winner: Scenario, path: str | None = None) -> str:
     parameters = tables["timeouts"].pop("parameters", {})
     if winner.parameters:
         tables["timeouts"]["parameters"] = {name: parameters[name] for name in winner.parameters}
-    if preset := preset_of(winner.description.layers()):
+    if preset := find_preset(winner.description.layers()):
         tables = _relative_to_preset(tables, preset)
     if path is not None:
         tables = dict(resolve.with_relative_paths(tables, os.path.dirname(path)))

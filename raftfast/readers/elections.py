@@ -31,7 +31,7 @@ from .method import (
 )
 from .outcomes import NONE
 from .reading import announce
-from .recognition import contents_of
+from .recognition import read_contents
 from .samples import Samples, samples_in
 from .tables import Row, TextTable
 
@@ -47,7 +47,7 @@ def read_elections(
     different configurations are rejected. With `per`, a wanted column such as "nodes=3" selects a
     group.
     """
-    contents = contents_of(path, at, Path(), spaces=False)
+    contents = read_contents(path, at, Path(), spaces=False)
     if isinstance(contents, Output):
         if per not in (None, POOLED):
             raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")

@@ -36,14 +36,14 @@ _RAFTFAST_REPORTS = (
 
 
 def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[TextTable]:
-    """Return the tables in a file, like `contents_of`. Raises InputError for benchmark output."""
-    contents = contents_of(path, at, folder, spaces=spaces)
+    """Return the tables in a file, like `read_contents`. Raises InputError for benchmark output."""
+    contents = read_contents(path, at, folder, spaces=spaces)
     if isinstance(contents, Output):
         raise contents.file.fail(f"is output of {contents.tool}; must be a table of latencies")
     return contents
 
 
-def contents_of(
+def read_contents(
     path: object, at: Origin, folder: PurePath, *, spaces: bool
 ) -> list[TextTable] | Output:
     """Return the benchmark results in a file, or the tables in a workbook, JSON file or text file.

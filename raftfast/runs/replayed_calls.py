@@ -82,7 +82,7 @@ class _Generators:
         """Seed the global generators, and any generator that an instance can reach by name."""
         for generator in (random, np.random, *_named_generators(instance)):
             if id(generator) not in self._states:
-                self._states[id(generator)] = generator, _state_of(generator)
+                self._states[id(generator)] = generator, _generator_state(generator)
             if isinstance(generator, np.random.Generator):
                 _set_state(generator, type(generator.bit_generator)(0).state)
             else:
@@ -107,7 +107,7 @@ def _named_generators(instance: Any) -> Iterator[Any]:
                 yield value
 
 
-def _state_of(generator: Any) -> Any:
+def _generator_state(generator: Any) -> Any:
     if isinstance(generator, np.random.Generator):
         return generator.bit_generator.state
     if hasattr(generator, "get_state"):

@@ -49,7 +49,7 @@ class Contents:
         """The source code in `known_files` is left out, because the caller has hashed it."""
         self.functions: list[FunctionType] = []
         self._known_files = known_files
-        self._package = _package_of(strategy)
+        self._package = _defining_package(strategy)
         self._visited: dict[int, tuple[int, object]] = {}
         with warnings.catch_warnings(action="ignore"):
             self.hash = self._hash([strategy, *_generator_states(strategy)])[:HASH_DIGITS]
@@ -183,7 +183,7 @@ class Contents:
         return _is_user_file(path) if path else package not in sys.stdlib_module_names
 
 
-def _package_of(strategy: Any) -> str | None:
+def _defining_package(strategy: Any) -> str | None:
     """Return the package that defines a strategy, unless that is raftfast or Python itself."""
     defined = getattr(strategy, "func", strategy)  # `functools.partial`
     package = str(getattr(defined, "__module__", "")).partition(".")[0]
@@ -200,7 +200,7 @@ def _is_user_file(path: str) -> bool:
     return path.endswith(".py") and not is_library
 
 
-def source_of(module: ModuleType) -> str | None:
+def module_source(module: ModuleType) -> str | None:
     """Return the source code of a user's own module, or None for a library."""
     path = getattr(module, "__file__", None) or ""
     if _is_user_file(path):
@@ -239,10 +239,10 @@ def _describe_object(value: Any) -> Described:
         return "property", (value.fget, value.fset)
     if _is_generator(value) or value is os.environ:
         return kind.__name__, ()  # Their state differs from process to process.
-    return "instance", (kind, _state_of(value))
+    return "instance", (kind, _instance_state(value))
 
 
-def _state_of(value: Any) -> object:
+def _instance_state(value: Any) -> object:
     """Return the state that pickle would store for an instance, or else its attributes."""
     attributes = None
     with suppress(Exception):

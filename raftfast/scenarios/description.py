@@ -84,14 +84,14 @@ class Description:
     site_is_place: bool = True
 
     @classmethod
-    def of_file(cls, path: str | os.PathLike[str], preset: str | None = None) -> Description:
+    def from_file(cls, path: str | os.PathLike[str], preset: str | None = None) -> Description:
         source = os.fspath(path)
         if presets.is_preset(source):  # Add "./", so that the file is not taken for a preset.
             source = f"./{source}"
-        return cls.of_tables(read_toml(source), preset, source, Path(source).parent)
+        return cls.from_tables(read_toml(source), preset, source, Path(source).parent)
 
     @classmethod
-    def of_tables(
+    def from_tables(
         cls,
         tables: Mapping[str, Any],
         preset: str | None = None,
@@ -107,7 +107,7 @@ class Description:
         else:
             base = ()
         file_tables.pop("preset", None)
-        with settings.listing_preset_settings(preset_of(base)):
+        with settings.listing_preset_settings(find_preset(base)):
             layer = Layer(source, Path(os.path.abspath(folder)), flatten(file_tables, source))
         return cls((*base, layer))
 
@@ -135,7 +135,7 @@ class Description:
             formulas += [lower.values.get(STRATEGY), lower.values.get(FORMULA)]
         is_from_options = overrides or (is_command() and not keys)
         source = OVERRIDE if is_from_options else KEYWORDS
-        with settings.listing_preset_settings(preset_of(self.base)):
+        with settings.listing_preset_settings(find_preset(self.base)):
             options = from_overrides(expand_option_parameters(overrides, formulas))
             arguments = plain_data(keyword_keys(keys, formulas))
             layer = from_keys(arguments, source=source, folder=Path.cwd())
@@ -249,7 +249,7 @@ def _preset_layers(name: str) -> Layers:
     return (Layer(source, Path(), flatten(presets.load(name), source)),)
 
 
-def preset_of(layers: Iterable[Layer]) -> str | None:
+def find_preset(layers: Iterable[Layer]) -> str | None:
     """Return the name of the preset among the layers, or None if there is no preset."""
     for layer in layers:
         source = layer.source or ""

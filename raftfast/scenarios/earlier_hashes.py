@@ -15,7 +15,7 @@ from typing import Any
 
 from .. import callbacks
 from ..rules import Rules
-from .code_contents import HASH_DIGITS, source_of
+from .code_contents import HASH_DIGITS, module_source
 
 
 def earlier_hashes(strategy: object) -> tuple[str, str]:
@@ -33,23 +33,23 @@ def earlier_hashes(strategy: object) -> tuple[str, str]:
     return text_hash("\n".join(texts)), text_hash("\n".join(earliest))
 
 
-def modules_of(strategy: object) -> list[ModuleType]:
+def user_modules(strategy: object) -> list[ModuleType]:
     """Return the user's own modules that a class or instance uses or is defined in."""
     if not callbacks.is_python(strategy):
         return []
     used = (inspect.getmodule(strategy), *_parts(strategy))
     modules = [part for part in used if inspect.ismodule(part)]
-    return [module for module in modules if module.__name__ != "__main__" and source_of(module)]
+    return [module for module in modules if module.__name__ != "__main__" and module_source(module)]
 
 
 def module_hash(module: ModuleType) -> str:
-    return text_hash(source_of(module) or "")
+    return text_hash(module_source(module) or "")
 
 
 def _text(part: str | ModuleType | tuple[object]) -> str | None:
     if isinstance(part, tuple):
         return _stable_repr(part[0])
-    return part if isinstance(part, str) else source_of(part)
+    return part if isinstance(part, str) else module_source(part)
 
 
 def _stable_repr(value: Any) -> str:

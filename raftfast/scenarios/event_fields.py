@@ -35,7 +35,7 @@ class EventField(NamedTuple):
 
 
 @lru_cache(maxsize=1024)
-def field_of(key: str) -> EventField | None:
+def parse_event_field(key: str) -> EventField | None:
     match = _FIELD.fullmatch(key)
     if match is None or match[2] not in FIELDS:
         return None
@@ -45,13 +45,13 @@ def field_of(key: str) -> EventField | None:
 
 def indexed(key: str) -> str:
     """Add the index to an event field that lacks it. Other keys stay unchanged."""
-    field = field_of(key)
+    field = parse_event_field(key)
     return field.key if field else key
 
 
-def shape_of(key: str) -> Key | None:
+def key_shape(key: str) -> Key | None:
     """Return the type of a key in KEYS or of an event's field, or None for any other name."""
-    field = field_of(key)
+    field = parse_event_field(key)
     return FIELDS[field.name] if field else KEYS.get(key)
 
 
@@ -64,7 +64,7 @@ def is_table_of_fields(key: str, value: object) -> bool:
 
     A table with `do` and no index is more likely an event that lacks its double brackets.
     """
-    if not isinstance(value, Mapping) or not value or field_of(f"{key}.do") is None:
+    if not isinstance(value, Mapping) or not value or parse_event_field(f"{key}.do") is None:
         return False
     return key != EVENTS or "do" not in value
 
@@ -72,9 +72,9 @@ def is_table_of_fields(key: str, value: object) -> bool:
 def unknown_field_message(key: str) -> str:
     """Return the error message for a name below scenario.event that is not a field."""
     event, _, name = key.rpartition(".")
-    if field_of(event):
+    if parse_event_field(event):
         return f"unknown key; {event} has no parts"
-    if field_of(f"{event}.do"):
+    if parse_event_field(f"{event}.do"):
         return unknown_key(name, FIELDS, "an event")
     return f"unknown key; write the field of an event like {EVENTS}[0].for_ms"
 
@@ -82,11 +82,11 @@ def unknown_field_message(key: str) -> str:
 def replaced_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -> list[str]:
     """Return the fields of lower layers that a higher layer replaces, in either spelling."""
     if EVENTS in higher:
-        return list(filter(field_of, lower))
-    higher_fields = {indexed(key) for key in higher if field_of(key)}
+        return list(filter(parse_event_field, lower))
+    higher_fields = {indexed(key) for key in higher if parse_event_field(key)}
     if not higher_fields:
         return []
-    return [key for key in filter(field_of, lower) if indexed(key) in higher_fields]
+    return [key for key in filter(parse_event_field, lower) if indexed(key) in higher_fields]
 
 
 def apply(merged: Given) -> Given:
@@ -94,7 +94,7 @@ def apply(merged: Given) -> Given:
 
     Raises InputError unless each field refers to an event that the user has defined.
     """
-    fields = {key: field for key in merged.values if (field := field_of(key))}
+    fields = {key: field for key in merged.values if (field := parse_event_field(key))}
     if not fields:
         return merged
     events = merged.values.get(EVENTS, [])

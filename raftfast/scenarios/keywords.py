@@ -15,7 +15,7 @@ from typing import Any
 from .._util.toml import inline
 from ..errors import InputError, Notice
 from . import settings
-from .event_fields import shape_of
+from .event_fields import key_shape
 from .given import SETTINGS
 from .layers import plain, read_toml
 from .schema import FORMULA, KEYS, PARAMETERS, STRATEGY, TABLES
@@ -79,7 +79,7 @@ def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[st
 def keyword_value(key: str, value: object) -> object:
     """Read a tuple of two times as a uniform distribution, if the key takes one."""
     if isinstance(value, tuple) and len(value) == 2:
-        shape = shape_of(full_key(key))
+        shape = key_shape(full_key(key))
         if shape and shape.is_distribution:
             return {"uniform": value}
     return value

@@ -191,7 +191,7 @@ def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
     names = key.split(".", _KEY_PARTS_MAX)
     field = ".".join(names[:3])
     parts = names[3:]
-    shape = event_fields.shape_of(field)
+    shape = event_fields.key_shape(field)
     if shape is None or (parts and not shape.is_distribution):
         raise InputError(event_fields.unknown_field_message(key), key=key, source=source)
     for part in reversed(parts):

@@ -13,7 +13,7 @@ from .._util.error_messages import Origin
 from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole, with_common_unit
 from ..errors import InputError
 from .distributions import FILE_KEYS
-from .event_fields import shape_of
+from .event_fields import key_shape
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
 from .schema import RECORDS
@@ -38,7 +38,7 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
 
 
 def _in_numbers(key: str, value: object, is_time: bool) -> object:
-    shape = shape_of(key)
+    shape = key_shape(key)
     is_switch = shape and isinstance(value, bool | str) and value in _SWITCHES
     if is_switch and not _accepts(key, value) and _accepts(key, _SWITCHES[value]):
         value = _SWITCHES[value]
@@ -80,7 +80,7 @@ def is_one_value(name: str, value: object) -> bool:
     if not isinstance(value, list):
         return True
     key = full_key(name)
-    shape = shape_of(key)
+    shape = key_shape(key)
     if shape is None or shape.is_distribution:
         return False
     return key in RECORDS or _accepts(key, in_numbers(key, value))
@@ -89,14 +89,14 @@ def is_one_value(name: str, value: object) -> bool:
 @cache
 def takes_whole_numbers(key: str) -> bool:
     """Return whether a key accepts only whole numbers, as all settings do."""
-    if shape_of(key) is None:
+    if key_shape(key) is None:
         return key.startswith("settings.")
     return _accepts(key, 2) and not _accepts(key, 2.5)
 
 
 def _accepts(key: str, value: object) -> bool:
     with suppress(InputError):
-        if shape := shape_of(key):
+        if shape := key_shape(key):
             convert(shape, value, Origin(key))
             return True
     return False

@@ -152,7 +152,7 @@ def load(name: str) -> dict[str, Any]:
 
 
 @cache
-def base_of(name: str) -> str | None:
+def base_preset(name: str) -> str | None:
     """Return the name of the preset on which a preset is based, or None."""
     import tomllib
 
@@ -222,7 +222,7 @@ def describe(name: str) -> About:
         for label, text in texts.items()
         if label.startswith(_CONDITIONAL)
     }
-    if base_name := base_of(name):
+    if base_name := base_preset(name):
         base = describe(base_name)
         group = group or base.group
         caveats = {**base.caveats, **caveats}

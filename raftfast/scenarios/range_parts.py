@@ -27,12 +27,12 @@ PART_KEYS: Mapping[str, tuple[str, str]] = {
 """Maps the key of each range part to the key of the whole range and the name of the part."""
 
 
-def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:
+def timeout_range(timeouts: Timeouts, key: str) -> tuple[float, float]:
     """Return the value of a key in RANGES, or the election timeout range if the key is unset."""
     return getattr(timeouts, key.partition(".")[2]) or timeouts.election_ms
 
 
-def part_of(bounds: tuple[float, float], part: str) -> float | None:
+def range_part(bounds: tuple[float, float], part: str) -> float | None:
     """Return a part of a range. The ratio of a range that begins at 0 is None."""
     low, high = bounds
     if part == "ratio":
@@ -52,7 +52,7 @@ def apply(merged: Given) -> Given:
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
         if keys := determining_parts(merged, key):
-            bounds = range_of(base_ranges(values, merged), key)
+            bounds = timeout_range(base_ranges(values, merged), key)
             values[key] = changed_range(bounds, keys, merged)
             rank[key] = merged.rank[keys[0]]
     return replace(merged, values=values, rank=rank)

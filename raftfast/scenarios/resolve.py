@@ -165,7 +165,7 @@ def _changed_keys(merged: Given, before: Given) -> set[str]:
         for key in with_files:
             if merged.layer(key).folder != before.layer(key).folder:
                 changed.add(key)
-    if any(map(event_fields.field_of, changed)):
+    if any(map(event_fields.parse_event_field, changed)):
         changed.add(EVENTS)
     return changed
 
@@ -192,7 +192,7 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
         return _distribution(value, Origin(key, layer.source), layer.folder, files)
     if key in RECORDS:
         return _records(key, value, lambda _: layer, files)
-    if field := event_fields.field_of(key):
+    if field := event_fields.parse_event_field(key):
         return _field(event_fields.FIELDS[field.name], key, value, layer, files)
     converted = checked(key, value, layer.source)
     if key in _MATRICES:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from .._util.wording import joined, time
 from ..errors import Notice
 from . import preset as presets
-from .description import preset_of
+from .description import find_preset
 from .distributions import Distribution, median_ms
 from .scaling import scaled
 from .scenario import Scenario
@@ -69,11 +69,11 @@ def preset_limits(preset: str | None) -> tuple[RoundTripLimit, ...]:
         return ()
     entries = presets.packaged_toml("round_trips.toml")["limit"]
     direct = [RoundTripLimit(**entry) for entry in entries if entry["preset"] == preset]
-    return (*direct, *preset_limits(presets.base_of(preset)))
+    return (*direct, *preset_limits(presets.base_preset(preset)))
 
 
 def scenario_limits(scenario: Scenario) -> tuple[RoundTripLimit, ...]:
-    return preset_limits(preset_of(scenario._resolved.given.layers))
+    return preset_limits(find_preset(scenario._resolved.given.layers))
 
 
 def find_excess(scenario: Simulated, limits: tuple[RoundTripLimit, ...]) -> Excess | None:

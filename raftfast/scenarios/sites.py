@@ -27,7 +27,7 @@ def lost_place(cluster: Cluster, places: Sequence[str]) -> str:
     return max(sorted(voters), key=voters.__getitem__)
 
 
-def place_of(servers: Sequence[int], cluster: Cluster, places: Sequence[str]) -> str:
+def find_place(servers: Sequence[int], cluster: Cluster, places: Sequence[str]) -> str:
     """Return the place whose running servers are exactly these, or ""."""
     return next((place for place in places if servers_in(place, cluster, places) == servers), "")
 

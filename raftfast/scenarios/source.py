@@ -34,13 +34,13 @@ class Source:
 
     def describe(self) -> Description:
         from .description import Description
-        from .scenario import description_of
+        from .scenario import to_description
 
         path, preset, fault = sort_argument(self.path, self.preset, self.builtin)
         if path is None:
-            description = description_of(self.given, preset, fault)
+            description = to_description(self.given, preset, fault)
         else:
-            description = Description.of_file(path, preset).under(fault)
+            description = Description.from_file(path, preset).under(fault)
         return description.with_keys(self.overrides, self.keys, self.strategy)
 
     def build(self) -> Scenario:

@@ -31,7 +31,7 @@ from .._util.wording import joined
 from ..errors import InputError
 from ..rules import Rules
 from .code_contents import Contents
-from .earlier_hashes import earlier_hashes, module_hash, modules_of, text_hash
+from .earlier_hashes import earlier_hashes, module_hash, text_hash, user_modules
 from .named_strategies import CODE_FILE, RULES_ONLY
 from .rule_methods import check_methods
 
@@ -132,7 +132,7 @@ class Code:
         if self.origin is not None:
             return _unpickled_file, (self.version, *self.origin, self.imports)
         modules = {
-            module.__name__: module_hash(module) for module in modules_of(self.implementation)
+            module.__name__: module_hash(module) for module in user_modules(self.implementation)
         }
         return _unpickled_object, (self.name, self.version, self.implementation, modules)
 
@@ -175,7 +175,7 @@ def _unpickled_file(version: str, *arguments: Any) -> Code:
 
 def _unpickled_object(name: str, version: str, strategy: object, modules: dict[str, str]) -> Code:
     """Raise InputError if this process has another version of a module that the strategy uses."""
-    for module in modules_of(strategy):
+    for module in user_modules(strategy):
         if modules.get(module.__name__) not in (None, module_hash(module)):
             problem = f"this worker has another version of {module.__file__}, which {name} uses"
             raise InputError(f"{problem}; give all workers the same file", key="strategy")
@@ -221,7 +221,7 @@ def load_strategies(strategies: Iterable[object]) -> tuple[list[str], dict[str, 
 
 
 def _from_object(strategy: object) -> Code:
-    name = callbacks.name_of(strategy)
+    name = callbacks.code_name(strategy)
     check_methods(strategy, name)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)

@@ -141,7 +141,7 @@ def _first_description(kinds: Iterable[Any]) -> str:
     return ""
 
 
-def key_of(kind: Any, needed: bool) -> Key:
+def field_key(kind: Any, needed: bool) -> Key:
     """Return the `Key` for a struct field of this type. `needed` means that it has no default."""
     kinds = (kind, *get_args(kind))
     return Key(

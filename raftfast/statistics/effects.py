@@ -154,7 +154,7 @@ def _laplacian(is_known: NDArray[np.bool_]) -> Floats | None:
     return np.asarray(laplacian)
 
 
-def knots_of(numbers: Floats, key_count: int) -> Floats:
+def choose_knots(numbers: Floats, key_count: int) -> Floats:
     """Return the values of a sampled key at which `levels_of_scattered` estimates the mean.
 
     If the key has too many distinct values for the number of points, only some are returned.

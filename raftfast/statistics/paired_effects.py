@@ -49,7 +49,7 @@ def scored_column(metric: Metric) -> str | None:
     return metric.column if is_smooth or metric.is_share else None
 
 
-def scores_of(metric: Metric, trials: Columns, timeout_ms: float) -> Scores | None:
+def trial_scores(metric: Metric, trials: Columns, timeout_ms: float) -> Scores | None:
     """Return the scores of the trials, or None if values are censored or constant."""
     column = scored_column(metric) or ""
     values = trials[column]

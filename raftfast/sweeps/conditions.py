@@ -12,7 +12,7 @@ from typing import Any
 from .._util.error_messages import Origin, show
 from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split, whole
 from ..scenarios import settings
-from ..scenarios.event_fields import shape_of
+from ..scenarios.event_fields import key_shape
 from ..scenarios.range_parts import RANGES
 from ..scenarios.schema import KEYS
 from ..statistics.metric import Metric
@@ -101,7 +101,7 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]
     if name in keys:
-        shape = shape_of(name)
+        shape = key_shape(name)
         is_range = shape and (shape.is_range or shape.is_distribution)
         with _WHERE.blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns

@@ -9,7 +9,7 @@ import numpy as np
 
 from .._util.array_types import Floats, Ints
 from ..scenarios.simulated import Simulated
-from ..statistics.columns import digest_of
+from ..statistics.columns import run_digest
 from ..statistics.histograms import rows
 from ..statistics.histograms.batch_summary import BatchSummary
 from ..statistics.histograms.block import HistogramBlock
@@ -45,7 +45,7 @@ class Rows(NamedTuple):
         return np.hstack([metrics, self.rates])
 
 
-def rows_of(
+def block_rows(
     block: HistogramBlock, digests: Sequence[bytes], scenarios: Sequence[Simulated]
 ) -> Rows:
     """Compute a row for each point in a block. `digests` holds each point's `Part.blocks`."""
@@ -57,14 +57,14 @@ def rows_of(
     available = availabilities(mean_ms, low_ms, high_ms, durations_ms)
     rates = np.column_stack([summary.rates.reshape(block.size, -1), *available])
     trials = summary.trials.tolist()
-    names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
+    names = (run_digest(count, [joined]) for count, joined in zip(trials, digests, strict=True))
     censored = summary.censored.tolist()
     violations = summary.totals("violations")
     counts = list(zip(trials, censored, violations, names, strict=True))
     return Rows(counts, metrics, numbers, rates)
 
 
-def summary_of(
+def point_summary(
     histograms: Histograms, scenario: Simulated
 ) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the metrics and the rates of a point, as in `Result.summary`."""

@@ -25,7 +25,7 @@ from ..statistics.histograms.histograms import count_block, folded_digest, new_b
 from ..statistics.histograms.packing import pack, pack_samples, unpack_samples
 from ..version import VERSION
 from .part import Begun, Part
-from .point_rows import Rows, rows_of
+from .point_rows import Rows, block_rows
 from .specs.spec import Spec
 from .storage.batch import HAS_BATCHES, RowBatch, encode
 from .storage.store import as_cell
@@ -304,6 +304,6 @@ class Runner:
 def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:
     """Add the parts and rows for the given pieces to an outcome."""
     pieces, scenarios, digests, elapsed_s, events = zip(*block, strict=True)
-    outcome.rows.append(rows_of(histograms, digests, scenarios))
+    outcome.rows.append(block_rows(histograms, digests, scenarios))
     points, firsts, trials, _ = zip(*pieces, strict=True)
     outcome.parts += map(Part, points, firsts, trials, pack(histograms), digests, elapsed_s, events)

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from .._util.wording import counted, joined, plural
 from ..errors import InputError
-from ..scenarios.description import preset_of
+from ..scenarios.description import find_preset
 from ..scenarios.round_trips import Excess, explanation, find_excess, preset_limits
 from .specs.spec import Spec
 
@@ -20,13 +20,13 @@ _NAMED_MAX = 8
 def beyond_limit(spec: Spec, points: Iterable[int]) -> dict[int, Excess]:
     """Return the excess at each of these points that reaches a limit of its preset."""
     base = spec.parts.base
-    if not any(preset_limits(preset_of([layer])) for layer in base.all_layers()):
+    if not any(preset_limits(find_preset([layer])) for layer in base.all_layers()):
         return {}
     excesses = {}
     for point in points:
         layers = base.below(base.sources_of(spec.point(point).values))
         with suppress(InputError):  # The workers report an invalid point of a large sweep.
-            if excess := find_excess(spec.simulated(point), preset_limits(preset_of(layers))):
+            if excess := find_excess(spec.simulated(point), preset_limits(find_preset(layers))):
                 excesses[point] = excess
     return excesses
 

@@ -17,12 +17,12 @@ from .._util.array_types import Floats
 from .._util.interrupts import recorded_interrupts
 from .._util.wording import counted
 from ..errors import Notice, RunError
-from ..statistics.histograms.histograms import block_of
+from ..statistics.histograms.histograms import to_block
 from ..version import VERSION
 from .executors import Executor, SchedulerLostError
 from .part import Begun, Part
 from .plan import Plan, join
-from .point_rows import rows_of
+from .point_rows import block_rows
 from .points import Outcome, Piece, Wholes, Work
 from .specs.spec import Spec
 from .storage.batch import RowBatch
@@ -342,7 +342,7 @@ class SweepSession:
             return []
         wholes, records = zip(*map(join, parts_of_points), strict=True)
         scenarios = [self.spec.simulated(whole.point) for whole in wholes]
-        rows = rows_of(block_of(records), [whole.blocks for whole in wholes], scenarios)
+        rows = block_rows(to_block(records), [whole.blocks for whole in wholes], scenarios)
         return list(zip(wholes, rows.counts, rows.statistics, strict=True))
 
     def _finish(self, points: Sequence[_Whole]) -> None:

@@ -46,7 +46,7 @@ def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
     return spec.with_references(renamed).with_code(codes)
 
 
-def records_of(spec: Spec) -> dict[str, StoredCode]:
+def code_records(spec: Spec) -> dict[str, StoredCode]:
     """Return what a results file stores about each strategy in Python, by its reference."""
     records = {}
     for reference, code in spec.parts.codes.items():

@@ -23,7 +23,7 @@ from ..scenarios.description import blaming
 from ..scenarios.keywords import as_overrides, expand_option_parameters
 from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.preset import full_name, names
-from ..scenarios.scenario import Scenario, description_of
+from ..scenarios.scenario import Scenario, to_description
 from ..scenarios.strategy_code import Code, load_strategy
 from . import places
 from .clusters.cluster_files import SINCE_DAYS
@@ -125,7 +125,7 @@ def tune(
         if more_files or preset or prometheus or demo:
             raise InputError("a scenario cannot be combined with preset, prometheus, demo or files")
         with blaming(strategy):
-            scenario = Scenario.described(description_of(files).with_keys(overrides), files)
+            scenario = Scenario.described(to_description(files).with_keys(overrides), files)
         cluster = cluster_from_scenario(scenario, stalls, place)
     else:
         paths = [path for argument in (files, *more_files) for path in _paths(argument)]

@@ -70,7 +70,7 @@ def test_the_build_of_a_contributor_fails(clone):
     assert done.returncode != 0 and "a new rule" in done.stderr
 
 
-def test_an_editable_installation_of_refused_code_fails(clone):
+def test_an_editable_installation_of_rejected_code_fails(clone):
     (clone / "Cython/Compiler/Main.py").write_text("", "utf-8")
     (clone / "raftfast/core/world/rng.py").write_text("SIZE = 3", "utf-8")
     done = install(clone, "editable")

@@ -98,7 +98,7 @@ def test_only_changed_files_are_parsed(package, monkeypatch):
     assert parsed == [b"# A comment."]
 
 
-def test_a_build_from_other_sources_is_refused(both, package):
+def test_a_build_from_other_sources_is_rejected(both, package):
     with pytest.raises(RaftfastError, match="run `pip install -e"):
         freshness.check()
 

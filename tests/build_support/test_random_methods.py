@@ -63,7 +63,7 @@ def build(folder, methods):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("both")
-def test_random_methods_are_refused_or_agree(tmp_path):
+def test_random_methods_are_rejected_or_agree(tmp_path):
     accepted = {}
     for number in range(METHODS):
         name = f"method_{number}"

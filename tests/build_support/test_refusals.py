@@ -167,7 +167,7 @@ def check(tmp_path):
         ("top", "from .constants import NEVER as LATE", "cannot import NEVER as LATE"),
     ],
 )
-def test_a_refusal_names_its_line_and_cause(check, place, code, problem):
+def test_a_rejection_names_its_line_and_cause(check, place, code, problem):
     with pytest.raises(RefusalError, match=rf"part\.py:{LINES[place]}: .*{problem}"):
         check(**{place: code})
 

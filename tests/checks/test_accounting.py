@@ -112,7 +112,7 @@ def test_nameless_files_are_matched_by_their_names_in_every_command():
         assert "vote 50.0 ms 150 ms +200.0 %" in said(line)[1]
 
 
-def test_a_correction_is_refused_for_folders_because_no_test_judges_them():
+def test_a_correction_is_rejected_for_folders_because_no_test_judges_them():
     samples("old", ping=1)
     samples("new", ping=1)
     code, text = said("compare old new --correction bh")
@@ -130,7 +130,7 @@ def test_nameless_files_whose_names_the_sides_do_not_share_are_runs():
 
 
 @pytest.mark.parametrize("path", ["criterion", "criterion/group/a", "criterion/group/a/new"])
-def test_the_folder_of_criterion_is_refused_with_a_link_to_the_guide(path):
+def test_the_folder_of_criterion_is_rejected_with_a_link_to_the_guide(path):
     write_run("criterion/group/a/new/sample.json", criterion_sample({"": rounds(1)}))
     write_run("criterion/group/a/new/benchmark.json", {"full_id": "group/a"})
     with pytest.raises(InputError, match=r"checks-in-ci\.md#a-criterion-suite"):

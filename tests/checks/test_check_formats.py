@@ -417,7 +417,7 @@ def test_the_workflow_is_yaml_that_runs_the_check() -> None:
     assert document["permissions"] == {"contents": "read"}
 
 
-def test_the_json_has_the_share_of_measured_elections_without_a_leader(tmp_path):
+def test_the_json_has_the_fraction_of_measured_elections_without_a_leader(tmp_path):
     times = [*map(str, range(200, 230)), *["timeout"] * 10]
     (tmp_path / "t.csv").write_text("\n".join(["election_ms", *times]), "utf-8")
     done = run_command("check", "t.csv", "--save", "b.json", "--json", cwd=tmp_path)

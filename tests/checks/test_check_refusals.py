@@ -64,7 +64,7 @@ BAD_FILES = {
 
 
 @pytest.mark.parametrize("text", BAD_FILES, ids=range(len(BAD_FILES)))
-def test_a_bad_file_is_refused_in_one_line(here: Folder, text: str) -> None:
+def test_a_bad_file_is_rejected_in_one_line(here: Folder, text: str) -> None:
     here.write(text)
     done = here.check("--save", "b.json")
     assert (done.code, done.out) == (2, "")
@@ -83,7 +83,7 @@ def test_a_missing_check_file_suggests_init(here: Folder) -> None:
     )
 
 
-def test_a_check_that_could_only_succeed_is_refused(here: Folder) -> None:
+def test_a_check_that_could_only_succeed_is_rejected(here: Folder) -> None:
     here.write(LAN)
     done = here.check()
     assert done.code == 2
@@ -120,7 +120,7 @@ BAD_OPTIONS: dict[str, tuple[tuple[str, ...], str]] = {
 
 
 @pytest.mark.parametrize("case", BAD_OPTIONS)
-def test_bad_options_are_refused_before_anything_is_run(here: Folder, case: str) -> None:
+def test_bad_options_are_rejected_before_anything_is_run(here: Folder, case: str) -> None:
     arguments, says = BAD_OPTIONS[case]
     here.write(LAN.replace("2000", "1_000_000_000"))
     done = here.check(*arguments)
@@ -179,7 +179,7 @@ def test_a_baseline_of_a_later_format_asks_for_an_upgrade(here: Folder) -> None:
 
 
 @pytest.mark.parametrize("data", ["", "{}", "[]", "not JSON", LAN, '{"a":' + "[" * 10_000])
-def test_a_file_that_is_not_a_baseline_is_refused(here: Folder, data: str) -> None:
+def test_a_file_that_is_not_a_baseline_is_rejected(here: Folder, data: str) -> None:
     here.write(LAN)
     here.write(data, "b.json")
     done = here.check("--against", "b.json")
@@ -188,7 +188,7 @@ def test_a_file_that_is_not_a_baseline_is_refused(here: Folder, data: str) -> No
     assert done.err.count("\n") == 1
 
 
-def test_a_baseline_with_too_many_trials_is_refused(here: Folder) -> None:
+def test_a_baseline_with_too_many_trials_is_rejected(here: Folder) -> None:
     here.save()
     document = json.loads((here.path / "b.json").read_text(encoding="utf-8"))
     record = _record(document)

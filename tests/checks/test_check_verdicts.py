@@ -53,7 +53,7 @@ def test_elections_without_a_leader_decide_and_come_first(tmp_path):
     assert "\nb.csv fails to elect a leader more often than a.csv: 8 of 100 against 0" in shown
 
 
-def test_a_check_that_cannot_fail_is_refused():
+def test_a_check_that_cannot_fail_is_rejected():
     with pytest.raises(raftfast.InputError, match="all thresholds are relative"):
         raftfast.check(measured=BEFORE)
 
@@ -67,7 +67,7 @@ def test_a_check_that_cannot_fail_is_refused():
         ("throughput", ">= -100%"),
     ],
 )
-def test_a_threshold_that_cannot_be_breached_is_refused(metric, text):
+def test_a_threshold_that_cannot_be_breached_is_rejected(metric, text):
     with pytest.raises(raftfast.InputError, match="can never be breached"):
         thresholds.read({metric: text}, None)
 

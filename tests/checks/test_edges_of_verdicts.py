@@ -68,7 +68,7 @@ def test_a_metric_that_is_off_is_not_judged_by_the_limit_on_all_others():
     assert "election_ms.mean" not in judged({"*": "+-0%", "election_ms.mean": "off"})
 
 
-def test_a_baseline_with_foreign_characters_in_its_histograms_is_refused():
+def test_a_baseline_with_foreign_characters_in_its_histograms_is_rejected():
     raftfast.check("paper", save="old.json", trials=50)
     text = Path("old.json").read_text("utf-8")
     (record,) = json.loads(text)["scenarios"].values()

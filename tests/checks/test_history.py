@@ -115,7 +115,7 @@ def test_history_notes_a_shallow_clone_a_rename_and_a_damaged_version(creeping, 
 
 
 @pytest.mark.slow
-def test_history_refuses_an_untracked_baseline(creeping, tmp_path):
+def test_history_rejects_an_untracked_baseline(creeping, tmp_path):
     git(tmp_path, "clone", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
     content = (folder / "baseline.json").read_text("utf-8")

@@ -28,6 +28,6 @@ def test_a_damaged_input_does_not_pass(size):
 
 
 @pytest.mark.slow
-def test_an_unchanged_input_is_never_refused_and_rarely_fails():
+def test_an_unchanged_input_is_never_rejected_and_rarely_fails():
     cells = sample(sabotage.unchanged_cells, 30)
     assert list(sabotage.unchanged_misses(cells, SEED)) == []

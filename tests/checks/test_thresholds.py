@@ -18,7 +18,7 @@ from raftfast.checks.thresholds import (
     metrics,
     more_trials,
     read,
-    status_of,
+    threshold_status,
 )
 from raftfast.errors import InputError
 
@@ -97,7 +97,7 @@ REFUSED: dict[str, tuple[object, str]] = {
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_an_invalid_threshold_is_refused_with_its_metric(case: str) -> None:
+def test_an_invalid_threshold_is_rejected_with_its_metric(case: str) -> None:
     metric, (written, says) = case.partition(" ")[0], REFUSED[case]
     with pytest.raises(InputError) as caught:
         read({metric: written}, "raftfast.toml")
@@ -111,7 +111,7 @@ def test_an_invalid_threshold_is_refused_with_its_metric(case: str) -> None:
 @example("<= +5%")
 @example("+-1%")
 @example("off")
-def test_any_text_is_a_threshold_or_refused(text: str) -> None:
+def test_any_text_is_a_threshold_or_rejected(text: str) -> None:
     try:
         found = one(text)
     except InputError:
@@ -168,13 +168,13 @@ def test_only_an_interval_wholly_beyond_a_limit_breaches_the_limit(
 ) -> None:
     ends = (middle - below, middle + above)
     factor = interval_factor(comparisons)
-    status = status_of(ThresholdEvidence(middle, ends, None, bound), factor)
+    status = threshold_status(ThresholdEvidence(middle, ends, None, bound), factor)
     assert (status == OK) is (ends[1] <= bound)
     assert (status == BREACHED) is (
         ends[1] > bound and middle + factor * (ends[0] - middle) > bound
     )
     mirrored = ThresholdEvidence(-middle, (-ends[1], -ends[0]), -bound, None)
-    assert status_of(mirrored, factor) == status
+    assert threshold_status(mirrored, factor) == status
 
 
 def test_intervals_widen_with_the_number_of_comparisons() -> None:
@@ -183,8 +183,8 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
         3.4808 / 1.95996, rel=1e-4
     )  # R: qnorm(1 - 0.025 / 100)
     evidence = ThresholdEvidence(10.0, (6.0, 14.0), None, 5.0)
-    assert status_of(evidence, interval_factor(1)) == BREACHED
-    assert status_of(evidence, interval_factor(100)) == UNDECIDED
+    assert threshold_status(evidence, interval_factor(1)) == BREACHED
+    assert threshold_status(evidence, interval_factor(100)) == UNDECIDED
 
 
 @pytest.mark.parametrize(
@@ -217,7 +217,7 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
 def test_an_open_ended_interval_is_judged_by_its_known_end(
     evidence: ThresholdEvidence, status: str
 ) -> None:
-    assert status_of(evidence, interval_factor(1)) == status
+    assert threshold_status(evidence, interval_factor(1)) == status
 
 
 @given(st.floats(1.03, 1.4), st.floats(0.1, 10), st.integers(10, 10**6))
@@ -227,12 +227,12 @@ def test_the_suggested_number_of_trials_settles_an_undecided_threshold(
     middle = share * half
     evidence = ThresholdEvidence(middle, (middle - half, middle + half), None, 0.0)
     factor = interval_factor(10)
-    assert status_of(evidence, factor) == UNDECIDED
+    assert threshold_status(evidence, factor) == UNDECIDED
     more = more_trials(evidence, trials, factor)
     assert more is not None and more > 0
     narrow = half * (trials / (trials + more)) ** 0.5
     later = ThresholdEvidence(middle, (middle - narrow, middle + narrow), None, 0.0)
-    assert status_of(later, factor) == BREACHED
+    assert threshold_status(later, factor) == BREACHED
     assert more_trials(ThresholdEvidence(0.5, (-0.5, 1.5), None, 0.0), trials, factor) is None
 
 
@@ -244,10 +244,10 @@ def test_the_suggested_number_of_trials_settles_a_rate_of_zero(trials: int, shar
         return ThresholdEvidence(0.0, (0.0, 3.84 / count), None, bound)
 
     factor = interval_factor(10)
-    assert status_of(after(trials), factor) == UNDECIDED
+    assert threshold_status(after(trials), factor) == UNDECIDED
     enough = trials + (more_trials(after(trials), trials, factor) or 0)
-    assert status_of(after(enough + 1), factor) == OK
-    assert enough - 1 <= trials or status_of(after(enough - 2), factor) == UNDECIDED
+    assert threshold_status(after(enough + 1), factor) == OK
+    assert enough - 1 <= trials or threshold_status(after(enough - 2), factor) == UNDECIDED
 
 
 @pytest.mark.parametrize(("metric", "has_runs"), [("min", False), ("max", False), ("max", True)])

@@ -193,7 +193,7 @@ def test_whole_numbers_are_parsed_in_every_notation(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "x", "nan", "inf", "-1", "1.5", "1e10", "0x10", "1e-3"])
-def test_invalid_whole_numbers_are_refused(text: str) -> None:
+def test_invalid_whole_numbers_are_rejected(text: str) -> None:
     with pytest.raises(click.BadParameter):
         whole(0, 10**9)(text)
 
@@ -207,7 +207,7 @@ def test_durations_are_parsed_in_every_notation(text: str, wanted_s: float) -> N
 
 
 @pytest.mark.parametrize("text", ["", "0", "-1s", "ms", "1x", "nan", "inf", "1e400", "1s1s"])
-def test_invalid_durations_are_refused(text: str) -> None:
+def test_invalid_durations_are_rejected(text: str) -> None:
     with pytest.raises(click.BadParameter):
         seconds(text)
 
@@ -231,7 +231,7 @@ def test_a_scenario_source_round_trips_through_its_command_line(source: Scenario
     def probe(source: ScenarioSource) -> None:
         seen.append(source)
 
-    probe.main(source.words(), standalone_mode=False)
+    probe.main(source.arguments(), standalone_mode=False)
     path = "./-n.toml" if source.path == "-n.toml" else source.path
     assert seen == [ScenarioSource(path, source.preset, source.overrides)]
 

@@ -427,7 +427,7 @@ def test_bad_input_is_one_line_and_exit_2(here, capsys, words, says):
     assert without_advice(err).count("\n") == 1
 
 
-def test_invalid_keys_for_comparing_sweep_points_are_refused(here, capsys, results):
+def test_invalid_keys_for_comparing_sweep_points_are_rejected(here, capsys, results):
     for words, says in (
         ([results], "to compare its points, add --by KEY"),
         ([results, "paper"], "give it alone, with --by KEY"),

@@ -155,14 +155,14 @@ MEASURED = "failover_ms\n" + "".join(f"{200 + 7 * i}.5\n" for i in range(30))
     ],
     ids=["scenario", "steady", "ping", "matrix", "samples", "measured"],
 )
-def test_mutated_scenario_files_are_read_or_refused_cleanly(
+def test_mutated_scenario_files_are_read_or_rejected_cleanly(
     tmp_path: Path, name: str, content: str, arguments: tuple[str, ...]
 ) -> None:
     fuzz(tmp_path / name, content, *arguments, *SHORT)
 
 
 @pytest.mark.slow
-def test_mutated_sweep_files_are_read_or_refused_cleanly(tmp_path: Path) -> None:
+def test_mutated_sweep_files_are_read_or_rejected_cleanly(tmp_path: Path) -> None:
     fuzz(tmp_path / "spec.toml", SPEC, "sweep", "{}", "--dry-run", "-q")
 
 
@@ -175,7 +175,7 @@ def test_mutated_sweep_files_are_read_or_refused_cleanly(tmp_path: Path) -> None
     ],
     ids=["checklist", "baseline"],
 )
-def test_mutated_check_files_are_read_or_refused_cleanly(
+def test_mutated_check_files_are_read_or_rejected_cleanly(
     tmp_path: Path, name: str, arguments: tuple[str, ...]
 ) -> None:
     options = ("-n", "20", "-q", "-j", "1")

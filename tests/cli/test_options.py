@@ -243,7 +243,7 @@ def test_one_strategy_applies_to_every_scenario(passed):
         ("measure a.toml -L x=1,2 -L x=3", "-L: x: is given twice"),
     ],
 )
-def test_options_that_make_no_sense_are_refused(folder, monkeypatch, capsys, line, says):
+def test_options_that_make_no_sense_are_rejected(folder, monkeypatch, capsys, line, says):
     monkeypatch.chdir(folder)
     assert main(line.split()) == 2
     assert says in capsys.readouterr().err

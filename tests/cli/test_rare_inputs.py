@@ -91,6 +91,6 @@ def test_unusual_command_lines_give_the_expected_output(prepared, tmp_path, roug
 
 
 @pytest.mark.parametrize("line", REFUSALS)
-def test_unusable_command_lines_are_refused_with_the_reason(prepared, line):
+def test_unusable_command_lines_are_rejected_with_the_reason(prepared, line):
     done = raftfast(*shlex.split(line), cwd=prepared)
     assert (done.returncode, REFUSALS[line] in done.stderr) == (2, True), done.stderr

@@ -122,7 +122,7 @@ def test_every_rate_has_a_short_name():
         ("run --servers 3 -p nodes=5", "cluster.nodes: is already set"),
     ],
 )
-def test_unclear_names_are_refused(command, message):
+def test_unclear_names_are_rejected(command, message):
     done = raftfast(*command.split())
     assert done.returncode == 2
     assert message in done.stderr

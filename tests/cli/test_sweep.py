@@ -77,7 +77,7 @@ def test_only_a_sweep_from_a_file_is_saved_by_default(folder: Path) -> None:
 
 
 @pytest.mark.slow
-def test_refused_combinations_of_options_are_left_out(folder: Path) -> None:
+def test_rejected_combinations_of_options_are_left_out(folder: Path) -> None:
     varied = ("-L", "election-timeout=500,900", "-L", "heartbeat-interval=100,150")
     for _ in range(2):  # The second time, nothing is left to do.
         done = raftfast("sweep", "cluster.toml", *varied, "-o", "some.db", *QUICK, cwd=folder)
@@ -124,7 +124,7 @@ def test_a_results_file_is_resumed_without_its_spec(folder: Path) -> None:
         (["other.db"], "other.db: is an SQLite file, but not a raftfast results file"),
     ],
 )
-def test_invalid_sweep_commands_are_refused_with_the_reason(
+def test_invalid_sweep_commands_are_rejected_with_the_reason(
     folder: Path, arguments: list[str], message: str
 ) -> None:
     if "done.db" in arguments:

@@ -254,7 +254,7 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),
     ],
 )
-def test_impossible_conditions_are_refused(swept: str, condition: str, says: str) -> None:
+def test_impossible_conditions_are_rejected(swept: str, condition: str, says: str) -> None:
     done = raftfast("top", swept, "--where", condition)
     assert (done.returncode, done.stdout) == (2, "")
     assert says in done.stderr

@@ -274,7 +274,7 @@ def mean_row(first, second, looks):
         ),
     ],
 )
-def test_incomparable_sides_are_refused(sides, options, says):
+def test_incomparable_sides_are_rejected(sides, options, says):
     with pytest.raises(InputError, match=says):
         raftfast.compare(*sides, **options)
 

@@ -91,7 +91,7 @@ def test_a_limit_or_sample_that_hides_the_difference_is_named(measured, limit_ms
 
 
 @pytest.mark.parametrize("sides", [([], SIMULATED), ([1.0], np.array([]))])
-def test_empty_samples_are_refused(sides):
+def test_empty_samples_are_rejected(sides):
     with pytest.raises(ValueError, match="nothing to compare"):
         compare_measured(*sides)
 
@@ -191,7 +191,7 @@ def test_an_upper_case_unit_disambiguates_the_decimal_separator(tmp_path):
         ("", "is empty"),
     ],
 )
-def test_other_files_are_refused_in_one_line(tmp_path, text, problem):
+def test_other_files_are_rejected_in_one_line(tmp_path, text, problem):
     path = tmp_path / "failovers.csv"
     path.write_text(text, "utf-8")
     with pytest.raises(InputError) as caught:
@@ -295,6 +295,6 @@ def test_arrays_of_times_are_compared_in_python():
 
 
 @pytest.mark.parametrize("wrong", [[], [-1.0], ["x"], [[1.0]], [np.nan, 1.0]])
-def test_input_that_is_not_a_list_of_times_is_refused(wrong):
+def test_input_that_is_not_a_list_of_times_is_rejected(wrong):
     with pytest.raises(InputError, match="times 2: must be times in ms"):
         raftfast.compare([1.0, 2.0], wrong)

@@ -264,12 +264,12 @@ def test_any_two_scenarios_can_be_compared(scenario, seed):
 @pytest.mark.parametrize(
     "options", [{"correction": "bonferroni"}, {"band": -0.1}, {"band": float("nan")}]
 )
-def test_invalid_options_are_refused(options):
+def test_invalid_options_are_rejected(options):
     with pytest.raises(ValueError, match="correction"):
         compare(trials(), trials(), **options)
 
 
-def test_sides_without_trials_are_refused():
+def test_sides_without_trials_are_rejected():
     nothing = replace(trials(), samples={name: x[:0] for name, x in trials().samples.items()})
     with pytest.raises(ValueError, match="no trials"):
         compare(trials(), nothing)

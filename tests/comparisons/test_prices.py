@@ -58,7 +58,7 @@ def test_scenarios_have_stalls_of_their_own():
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
-def test_prices_use_the_strategy_function_of_the_run(rough_rates):
+def test_trade_offs_use_the_strategy_function_of_the_run(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
     def patient(server, campaigning, lost, now, low, high, u):
         return 10 * low + int(u * 10 * (high - low))
@@ -72,7 +72,7 @@ def test_prices_use_the_strategy_function_of_the_run(rough_rates):
 
 
 @pytest.mark.usefixtures("rough_rates")
-def test_json_includes_prices_only_on_request():
+def test_json_includes_trade_offs_only_on_request():
     compared = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"])
     assert "prices" not in compared.to_dict()
     priced = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"], stalls=(1, (1, 2)))
@@ -91,7 +91,7 @@ def test_a_new_strategy_is_shown_before_its_trade_off_is_stored(monkeypatch):
 
 
 @pytest.mark.slow
-def test_the_stored_prices_are_up_to_date(capsys):
+def test_the_stored_trade_offs_are_up_to_date(capsys):
     """A few of them: all take minutes."""
     from validation import strategy_prices
 
@@ -188,7 +188,7 @@ def test_a_side_that_never_replaces_a_leader_beats_nobody():
     assert _dominators({"dead": dead, "alive": alive}) == {"dead": "alive"}
 
 
-def test_prices_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
+def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
     def trials(scenario, stalls, crashes):
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
         return SimpleNamespace(expectation=lambda: expectation)

@@ -66,7 +66,7 @@ def test_random_comparisons_have_the_same_names_and_values(tmp_path, monkeypatch
     assert valid >= 0.75 * count
 
 
-def test_a_side_that_is_given_twice_is_numbered_in_python_and_refused_by_the_command():
+def test_a_side_that_is_given_twice_is_numbered_in_python_and_rejected_by_the_command():
     compared = raftfast.compare("paper", "paper", trials=20)
     assert [side.name for side in compared.sides] == ["side 1", "side 2"]
     assert "paper is given twice" in command("compare", "paper", "paper").stderr

@@ -147,7 +147,7 @@ def test_groups_without_the_reference_are_counted(tmp_path):
         ),
     ],
 )
-def test_points_that_cannot_be_compared_are_refused(tmp_path, spec, by, says):
+def test_points_that_cannot_be_compared_are_rejected(tmp_path, spec, by, says):
     with swept(tmp_path, spec) as result, pytest.raises(InputError, match=says):
         raftfast.compare(result, by=by)
 

@@ -7,7 +7,14 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from raftfast.comparisons.verdicts import detectable, level, more_trials, rounded, verdict, words
+from raftfast.comparisons.verdicts import (
+    detectable,
+    level,
+    more_trials,
+    rounded,
+    verdict,
+    verdict_phrase,
+)
 from raftfast.statistics.corrections import benjamini_hochberg, holm
 from raftfast.statistics.differences import UNKNOWN, Difference
 from raftfast.statistics.means import mean_difference
@@ -193,7 +200,7 @@ def test_more_trials_may_settle_a_difference_with_one_unknown_value():
     ],
 )
 def test_each_verdict_is_described_in_words(metric, difference, said, more, expected):
-    assert words(metric, difference, said, 0.01, more) == expected
+    assert verdict_phrase(metric, difference, said, 0.01, more) == expected
 
 
 @pytest.mark.parametrize(
@@ -208,7 +215,7 @@ def test_each_verdict_is_described_in_words(metric, difference, said, more, expe
     ],
 )
 def test_the_wording_of_a_verdict_depends_on_the_kind_of_metric(metric, difference, said, expected):
-    assert words(metric, difference, said, 0.01, None).endswith(expected)
+    assert verdict_phrase(metric, difference, said, 0.01, None).endswith(expected)
 
 
 def test_the_suggested_trials_suffice_for_the_easier_of_difference_and_equality():

@@ -84,7 +84,7 @@ def test_a_change_of_the_commit_alone_changes_the_digest():
 
 
 @pytest.mark.slow
-def test_the_commit_is_the_main_time():
+def test_the_commit_is_the_primary_metric():
     old, new = (raftfast.run("etcd", trials=300, latency=ms, **COMMITTED) for ms in (5, 50))
     assert new["p50"] == new["committed_ms.p50"]
     assert new.election_histogram(5)[0][0] == new["committed_ms.min"]

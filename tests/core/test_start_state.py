@@ -114,7 +114,7 @@ def test_both_ends_of_a_link_can_be_random(do, more, one_way):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["site-loss", "rolling-upgrade"])
 @pytest.mark.parametrize("keys", [[], ["cluster.leader=2"], ["cluster.log=[1,2,1,2,1]"]])
-def test_built_in_scenarios_have_one_change_of_leader(name, keys):
+def test_built_in_scenarios_have_one_leader_change(name, keys):
     scenario = Scenario.preset("etcd-3.5", keys).under(name)
     assert {*raftfast.run(scenario, 20).samples["leader_changes"]} == {1}
     assert trace(scenario, 0).events[0].server == scenario.cluster.leader

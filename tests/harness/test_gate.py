@@ -303,7 +303,7 @@ def test_one_leaderless_failover_is_a_certain_breach_only_of_a_limit_of_zero(lim
 
 
 @pytest.mark.parametrize("fault", RESTARTS)
-def test_the_simulator_refuses_a_fault_that_it_cannot_repeat(fault):
+def test_the_simulator_rejects_a_fault_that_it_cannot_repeat(fault):
     variant("real", method={"fault": fault})
     assert said("compare", "etcd", "real.csv")[0] == 2
 
@@ -327,6 +327,6 @@ def test_stalls_are_compared_with_a_scenario():
     assert "in 100 % of the rows of old.csv, and in 0 % of the trials" in text
 
 
-def test_the_summary_has_the_share_of_trials_with_an_incident():
+def test_the_summary_has_the_fraction_of_trials_with_an_incident():
     rows = [Failover(300, unplanned=count) for count in (0, 0, 0, 2)]
     assert replace(variant("any"), failovers=rows).summary()["rates"]["unplanned"]["value"] == 0.25

@@ -81,7 +81,7 @@ def test_root_keeps_its_access_to_the_files_of_other_users(tmp_path):
 
 
 @pytest.mark.slow
-def test_servers_that_bypass_the_switch_are_refused(tmp_path):
+def test_servers_that_bypass_the_switch_are_rejected(tmp_path):
     network_or_skip(2).close()
     with pytest.raises(raftfast.RunError, match=r"no packet passed.*\{port\}"):
         raftfast.measure(write_system(tmp_path), latency_ms=5)
@@ -89,7 +89,7 @@ def test_servers_that_bypass_the_switch_are_refused(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
-def test_refused_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkeypatch):
+def test_rejected_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkeypatch):
     for name in ("unshare", "nsenter", "ip"):
         (tmp_path / name).write_text("#!/bin/sh\necho not permitted >&2; exit 1", "utf-8")
         (tmp_path / name).chmod(0o755)

@@ -196,7 +196,7 @@ def test_an_interrupted_suite_shows_its_rows_without_a_verdict(rows):
         "--band 7",
     ],
 )
-def test_the_options_of_a_single_fault_are_refused(rows, option):
+def test_the_options_of_a_single_fault_are_rejected(rows, option):
     assert said(f"{GATE} {option}")[0] == 2
 
 

@@ -43,7 +43,7 @@ from ..support.fake_system import write_system
         ({"probe": "http://{host}/"}, {"host": "127.0.0.1.invalid"}, "on loopback"),
     ],
 )
-def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
+def test_a_wrong_file_is_rejected(tmp_path, keys, variables, said):
     with pytest.raises(raftfast.InputError, match=said):
         System.load(write_system(tmp_path, **keys), variables)
 
@@ -67,7 +67,7 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
         ("-p servers=5", "use --servers"),
     ],
 )
-def test_wrong_options_are_refused(tmp_path, words, said):
+def test_wrong_options_are_rejected(tmp_path, words, said):
     done = command("measure", write_system(tmp_path).name, *words.split(), cwd=tmp_path)
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr
 
@@ -107,7 +107,7 @@ def test_the_template_has_every_key(tmp_path):
     assert {*re.findall(r"(?m)^\[?([a-z_]+)", path.read_text("utf-8"))} - {"binary"} == keys
 
 
-def test_windows_is_refused_in_one_line(monkeypatch):
+def test_windows_is_rejected_in_one_line(monkeypatch):
     monkeypatch.setattr("raftfast.harness.api.os", type("os", (), {"name": "nt"}))
     with pytest.raises(raftfast.InputError, match="Windows is not supported"):
         raftfast.measure("etcd")
@@ -200,12 +200,12 @@ def test_etcd_inherits_no_settings_and_gets_pre_vote_only_if_it_is_set(monkeypat
         ("-L hold_ms=1,2", "the same for all"),
     ],
 )
-def test_an_impossible_experiment_is_refused(tmp_path, words, said):
+def test_an_impossible_experiment_is_rejected(tmp_path, words, said):
     done = command("measure", str(write_system(tmp_path)), *words.split())
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr
 
 
 @pytest.mark.parametrize(("name", "value"), [("who", "all"), ("thresholds", "p50<=1s")])
-def test_wrong_arguments_are_refused(tmp_path, name, value):
+def test_wrong_arguments_are_rejected(tmp_path, name, value):
     with pytest.raises(raftfast.InputError, match=f"^{name}: "):
         raftfast.measure(write_system(tmp_path), vary={"delay_ms": [5, 6]}, **{name: value})

@@ -60,7 +60,7 @@ def test_a_write_that_fails_without_a_fault_is_quoted(tmp_path, fault):
 
 
 @pytest.mark.slow
-def test_a_write_that_needs_no_leader_is_doubted(tmp_path):
+def test_a_write_that_needs_no_leader_gets_a_caveat(tmp_path):
     system = write_system(tmp_path, write="true")
     measured = raftfast.measure(system, trials=1, variables={"delay_ms": 1500})
     assert "before there was a new leader" in " ".join(str(measured).split())

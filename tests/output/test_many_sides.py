@@ -68,7 +68,7 @@ def test_a_single_panel_is_drawn_in_the_given_axes(make):
     assert (pyplot.get_fignums(), figure.get_suptitle()) == ([figure.number], "")
 
 
-def test_a_plot_with_several_panels_refuses_given_axes():
+def test_a_plot_with_several_panels_rejects_given_axes():
     figure, axes = pyplot.subplots()
     with pytest.raises(raftfast.InputError, match="ax: needs a plot with a single panel"):
         raftfast.compare("paper", "etcd", trials=20).plot(ax=axes)

@@ -164,7 +164,7 @@ def test_the_command_that_repeats_a_sweep_over_seeds_adds_no_seed(tmp_path: Path
     assert "<code>raftfast sweep -L seed=1,2 -n 9\n</code>" in text
 
 
-def test_an_unwritable_html_report_is_refused_before_simulating(tmp_path: Path) -> None:
+def test_an_unwritable_html_report_is_rejected_before_simulating(tmp_path: Path) -> None:
     done = raftfast("run", "missing.toml", "--report", "page.pdf", cwd=tmp_path)
     assert done.returncode == 2
     assert done.stderr == "raftfast: --report: page.pdf: must end in .html\n"

@@ -327,7 +327,7 @@ def test_with_over_the_rows_are_configurations_in_all_formats(folder, faults):
 
 
 @pytest.mark.parametrize("option", ["--per scenario", "--worst", "--frontier messages", "-c p50"])
-def test_over_is_refused_with_options_for_points(folder, faults, option):
+def test_over_is_rejected_with_options_for_points(folder, faults, option):
     done = run_command(*f"top faults.db --over scenario {option}".split(), cwd=folder)
     assert (done.returncode, "cannot be combined with --over" in done.stderr) == (2, True)
 

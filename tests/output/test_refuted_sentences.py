@@ -56,7 +56,7 @@ def test_a_timeout_of_term_zero_is_no_timeout_of_a_follower():
     assert follower_timeouts(Scenario.of("nats", strategy="50 + u")).shortest_ms < 52
 
 
-def test_a_refused_value_is_not_suggested():
+def test_a_rejected_value_is_not_suggested():
     event = {"do": "partition", "groups": "leader", "at_ms": 5}
     with pytest.raises(InputError, match=r'\[\["leader"\]\] cuts that one server off'):
         Scenario.of("paper", event=[event])

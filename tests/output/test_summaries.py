@@ -6,7 +6,7 @@ from typing import get_args
 import pytest
 
 import raftfast
-from raftfast.output.reports.point_cells import cells_of
+from raftfast.output.reports.point_cells import column_cells
 from raftfast.scenarios.range_parts import PART_KEYS
 from raftfast.scenarios.schema import KEYS
 from raftfast.scenarios.short_keys import key_among, short_name
@@ -100,4 +100,4 @@ def test_each_short_name_leads_back_to_its_key():
     ],
 )
 def test_the_numbers_of_a_column_have_the_same_decimals(column, values, cells):
-    assert cells_of(values, column) == cells
+    assert column_cells(values, column) == cells

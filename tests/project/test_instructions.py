@@ -130,7 +130,7 @@ def test_counts_can_be_written_and_read():
         '{"environment": {}, "workloads": {"engine": {"instructions": 0}}}',
     ],
 )
-def test_an_invalid_baseline_is_refused(text):
+def test_an_invalid_baseline_is_rejected(text):
     with pytest.raises(ValueError, match="not a baseline"):
         Counts.from_json(text)
 

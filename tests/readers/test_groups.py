@@ -45,7 +45,7 @@ def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):
         ("leader", "pq" * 8, False),
     ],
 )
-def test_times_that_clearly_vary_with_a_setting_are_refused(tmp_path, heading, labels, is_refused):
+def test_times_that_clearly_vary_with_a_setting_are_rejected(tmp_path, heading, labels, is_refused):
     rows = [f"{x},{(200 if x == 'p' else 900) + i * i}" for i, x in enumerate(labels)]
     if is_refused:
         with pytest.raises(InputError, match="seems to mix 2 configurations"):

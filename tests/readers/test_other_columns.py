@@ -96,7 +96,7 @@ def test_a_sorted_list_is_read_as_individual_times(tmp_path, form):
         (json.dumps({"mean_ms": 1200, "nodes": 3}), "is a summary"),
     ],
 )
-def test_ambiguous_files_are_refused(tmp_path, text, said):
+def test_ambiguous_files_are_rejected(tmp_path, text, said):
     (tmp_path / "t.csv").write_text(text, "utf-8")
     with pytest.raises(InputError, match=said):
         read_measured(tmp_path / "t.csv")

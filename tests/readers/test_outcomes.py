@@ -135,7 +135,7 @@ def test_all_elections_can_fail(heading, row):
 @pytest.mark.parametrize(
     "column", ["leader_changed,True,False", "new master,n2,", "x,no,yes", "status,gut,schlecht"]
 )
-def test_suspected_failures_that_the_times_confirm_are_refused_with_a_working_rule(column, time):
+def test_suspected_failures_that_the_times_confirm_are_rejected_with_a_working_rule(column, time):
     text = table(*column.split(","), time)
     with pytest.raises(InputError, match="far from all others") as refusal:
         read(text)
@@ -163,7 +163,7 @@ def test_every_form_of_a_failure_rule_is_accepted(rule):
 
 
 @pytest.mark.parametrize(("rule", "said"), [("x>=1", "COLUMN=VALUE"), ("y=1", "has no column y")])
-def test_an_invalid_rule_is_refused(rule, said):
+def test_an_invalid_rule_is_rejected(rule, said):
     with pytest.raises(InputError, match=said):
         read(table("x", "1", "2"), failed_if=rule)
 
@@ -207,7 +207,7 @@ NONE = {"failed_if": "none"}
     ],
     ids=range(12),
 )
-def test_the_option_that_a_refusal_names_lifts_it(text, option, times_ms):
+def test_the_option_that_a_rejection_names_lifts_it(text, option, times_ms):
     with pytest.raises(InputError, match=f"--{next(iter(option)).replace('_', '-')}"):
         read(text)
     warnings.filterwarnings("ignore", ".*counts or percentiles")

@@ -311,7 +311,7 @@ def test_ping_with_and_without_a_summary_agree(
         ("64 bytes from a: icmp_seq=1 time=9999999999 ms\n", "data line 1: a round trip of"),
     ],
 )
-def test_invalid_ping_output_is_refused(tmp_path: Path, text: str, says: str) -> None:
+def test_invalid_ping_output_is_rejected(tmp_path: Path, text: str, says: str) -> None:
     error = refusal({"ping": put(tmp_path, text)}, tmp_path)
     assert error.key == f"{KEY}.ping"
     assert f"{tmp_path / 'data'}" in error.problem and says in error.problem
@@ -452,7 +452,7 @@ def test_a_matrix_is_read_exactly(
         ("<table><tr><td>0</td></tr></table>", "is a web page; copy the table from a browser"),
     ],
 )
-def test_invalid_matrices_are_refused(tmp_path: Path, text: str, says: str) -> None:
+def test_invalid_matrices_are_rejected(tmp_path: Path, text: str, says: str) -> None:
     with pytest.raises(InputError) as caught:
         matrix(tmp_path, text)
     assert str(caught.value).startswith(f"a.toml: m: {tmp_path / 'data'}")

@@ -167,7 +167,7 @@ def latencies_in(path, known):
 @pytest.mark.parametrize(
     ("write", "read"), [(file_of_times, times_in), (file_of_latencies, latencies_in)]
 )
-def test_a_file_gives_its_values_or_is_refused_for_a_true_cause(tmp_path, write, read):
+def test_a_file_gives_its_values_or_is_rejected_for_a_true_cause(tmp_path, write, read):
     path, refused = tmp_path / "data.csv", 0
     for seed in seeds(200):
         content, known = write(random.Random(seed))

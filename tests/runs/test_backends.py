@@ -287,7 +287,7 @@ def test_exceeding_a_capacity_limit_is_reported(engine, limit, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_trace_with_too_many_events_is_refused(engine, monkeypatch):
+def test_a_trace_with_too_many_events_is_rejected(engine, monkeypatch):
     monkeypatch.setattr(worker, "TRACE_LIMIT", 5000)
     steady = {"scenario": {"kind": "steady"}, "stop": {"on": "duration", "duration_ms": 1e5}}
     with pytest.raises(RunError, match=r"^trial 0: more than 5,000 events to trace"):

@@ -58,7 +58,7 @@ def test_truncation_keeps_the_longer_samples_and_reweights_a_mixture():
     assert table.rows[-1][2:4] == (2e6, 6e6)
 
 
-def test_a_truncated_tail_begins_at_the_share_of_all_shorter_draws():
+def test_a_truncated_tail_begins_at_the_fraction_of_all_shorter_draws():
     table = DistributionTable()
     for spec in ({"pareto": [3, 2]}, {"normal": [3, 3]}):
         table.add(parsed(spec), 6)

@@ -178,7 +178,7 @@ def test_an_interrupt_ends_only_the_run(engine: str, clock: Clock) -> None:
         ("node.persist.vote=1", "node.persist.vote"),
     ],
 )
-def test_unsupported_times_are_refused(override: str, key: str) -> None:
+def test_unsupported_times_are_rejected(override: str, key: str) -> None:
     with pytest.raises(InputError, match=rf"^{re.escape(key)}: .*must be 0$"):
         live(quick(override), 0.1)
 
@@ -187,13 +187,13 @@ def test_unsupported_times_are_refused(override: str, key: str) -> None:
     ("override", "right"),
     [("cluster.learners=[2]", "[]"), ("node.persistence=none", '"durable"')],
 )
-def test_unsupported_values_are_refused(override: str, right: str) -> None:
+def test_unsupported_values_are_rejected(override: str, right: str) -> None:
     key = override.partition("=")[0]
     with pytest.raises(InputError, match=rf"^{re.escape(key)}: .*must be {re.escape(right)}$"):
         live(quick(override), 0.1)
 
 
-def test_every_key_is_followed_or_refused() -> None:
+def test_every_key_is_followed_or_rejected() -> None:
     """A new key fails here until somebody has decided what `live` does with it."""
     followed = {
         "cluster.nodes",
@@ -253,6 +253,6 @@ def test_times_must_be_above_zero(value: float) -> None:
 
 
 @pytest.mark.parametrize("seed", [-1, 2**64, 1.5])
-def test_invalid_seeds_are_refused(seed: Any) -> None:
+def test_invalid_seeds_are_rejected(seed: Any) -> None:
     with pytest.raises(InputError, match=r"^seed: value "):
         live(quick(), 0.1, seed=seed)

@@ -73,7 +73,7 @@ from ..support.machines import MS, NOW, candidate, expire, server
         ("engine", "fast"),
     ],
 )
-def test_invalid_arguments_are_refused(engine: str, name: str, value: Any) -> None:
+def test_invalid_arguments_are_rejected(engine: str, name: str, value: Any) -> None:
     with pytest.raises(ValueError, match=rf"^{name}: must be "):
         Raft(**{"server": 0, "nodes": 3, "engine": engine, name: value})
 
@@ -186,7 +186,7 @@ def test_the_largest_cluster_and_the_highest_term_are_accepted(engine: str) -> N
 # What `live` does not know.
 
 
-def test_every_kind_of_message_is_translated_or_refused() -> None:
+def test_every_kind_of_message_is_translated_or_rejected() -> None:
     """A kind that is new to the simulator must not turn into another message."""
     kinds = {
         constants.PACKET_VOTE_REQUEST: VoteRequest(1, 0, 5, 1),
@@ -219,7 +219,7 @@ def test_every_message_can_be_received(engine: str) -> None:
         ("protocol.on_rejection=follower", "timer events 0x800"),
     ],
 )
-def test_rules_that_only_the_simulator_has_are_refused(
+def test_rules_that_only_the_simulator_has_are_rejected(
     engine: str, setting: str, problem: str
 ) -> None:
     raft = server(engine, nodes=2)

@@ -67,7 +67,7 @@ def rules_with(method, body, bases=(Rules,)):
         ("on_vote", "rename it to on_timeout, on_request or on_response,"),
     ],
 )
-def test_a_misspelt_method_is_refused(method, says):
+def test_a_misspelt_method_is_rejected(method, says):
     with pytest.raises(InputError, match=says):
         Scenario.of({}, strategy=rules_with(method, lambda self: None))
 

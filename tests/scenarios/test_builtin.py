@@ -33,7 +33,7 @@ def in_turn(*order):
          [event("disk-stall", who=[5], every_ms=1000, for_ms={"exponential": 20})]),
     ],
 )  # fmt: skip
-def test_built_in_faults_match_their_descriptions(name, duration_ms, events):
+def test_built_in_scenarios_match_their_descriptions(name, duration_ms, events):
     scenario = SIX.under(name)
     assert (scenario.stop.lasting_ms, scenario.value("scenario.event")) == (duration_ms, events)
 

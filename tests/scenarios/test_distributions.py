@@ -182,7 +182,7 @@ def test_weights_normalised_in_floating_point_are_accepted(shares: list[int]) ->
         ({"samples": "~nobody-at-all/x"}, ".samples", "~nobody-at-all/x: no such file"),
     ],
 )
-def test_invalid_distributions_are_refused(spec: object, key: str, says: str) -> None:
+def test_invalid_distributions_are_rejected(spec: object, key: str, says: str) -> None:
     error = refusal(spec)
     assert error.key == KEY + key
     assert says in error.problem
@@ -209,7 +209,7 @@ JUNK = st.recursive(
 @given(JUNK)
 @example(7)
 @example({"mixture": [[1, {"uniform": [1, 2]}]], "plus": 3})
-def test_random_values_are_valid_or_refused_in_one_line(spec: object) -> None:
+def test_random_values_are_valid_or_rejected_in_one_line(spec: object) -> None:
     try:
         read = parsed(spec, Path("/nonexistent"))
     except InputError as error:
@@ -244,7 +244,7 @@ def test_a_mixture_cannot_contain_itself() -> None:
         (b"# measured on Monday\n", "has"),
     ],
 )
-def test_unusable_files_of_latencies_are_refused(
+def test_unusable_files_of_latencies_are_rejected(
     tmp_path: Path, key: str, content: bytes | None, says: str
 ) -> None:
     if content is not None:
@@ -255,7 +255,7 @@ def test_unusable_files_of_latencies_are_refused(
 
 
 @pytest.mark.slow
-def test_oversized_files_are_refused(tmp_path: Path) -> None:
+def test_oversized_files_are_rejected(tmp_path: Path) -> None:
     with (tmp_path / "large").open("wb") as sparse:
         sparse.truncate(2**26 + 1)
     assert "large: is over 64 MiB" in refusal({"ping": "large"}, tmp_path).problem
@@ -267,7 +267,7 @@ def test_oversized_files_are_refused(tmp_path: Path) -> None:
     )
 
 
-def test_paths_that_are_not_readable_files_are_refused(
+def test_paths_that_are_not_readable_files_are_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert "is a directory" in refusal({"ping": "."}, tmp_path).problem

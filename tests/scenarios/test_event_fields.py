@@ -101,7 +101,7 @@ def test_new_events_replace_the_fields_of_the_old_events():
         ([PAUSE], "add=1", "cannot have add_ms"),
     ],
 )
-def test_invalid_event_fields_are_refused(events, options, message):
+def test_invalid_event_fields_are_rejected(events, options, message):
     with pytest.raises(InputError) as caught:
         Scenario.load(file_with(*events), options.split())
     assert message in str(caught.value)

@@ -190,7 +190,7 @@ def test_a_branch_that_is_not_taken_may_be_undefined(engine):
         (3, "must be a table"),
     ],
 )
-def test_invalid_parameters_are_refused(parameters, message):
+def test_invalid_parameters_are_rejected(parameters, message):
     with pytest.raises(InputError, match=message):
         Scenario.from_dict({"timeouts": {"formula": "low_ms", "parameters": parameters}})
 

@@ -11,7 +11,7 @@ from raftfast.scenarios import schema
 from ..support.key_reference import entries
 
 SHAPES = {
-    table: schema.keys_of(struct) for table, struct in (schema.TABLES | schema.RECORDS).items()
+    table: schema.table_keys(struct) for table, struct in (schema.TABLES | schema.RECORDS).items()
 }
 NOT_IN_FILES = {"matrix", "persist", "code"}
 

@@ -458,6 +458,6 @@ def test_keys_can_be_dotted_in_tables(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_duplicate_key_is_refused(tables: dict[str, Any], key: str) -> None:
+def test_a_duplicate_key_is_rejected(tables: dict[str, Any], key: str) -> None:
     with pytest.raises(InputError, match=f"^mine: {key}: is given twice$"):
         Scenario.from_dict({"preset": "etcd-3.5", **tables}, source="mine")

@@ -191,7 +191,7 @@ def test_a_strategy_without_leaders_is_dominated_when_leaders_stall():
         ("live --strategy slots", "not supported on the real clock"),
     ],
 )
-def test_invalid_uses_of_a_strategy_are_refused_in_one_line(options, message):
+def test_invalid_uses_of_a_strategy_are_rejected_in_one_line(options, message):
     done = command(*options.split())
     assert (done.returncode, done.stderr.count("\n")) == (2, 1)
     assert message in done.stderr

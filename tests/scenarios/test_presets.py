@@ -115,11 +115,11 @@ def test_a_limit_of_the_user_is_not_raised():
 @pytest.mark.sampled
 @each_preset
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
-def test_extreme_settings_run_or_are_refused_with_the_true_reason(name):
+def test_extreme_settings_run_or_are_rejected_with_the_true_reason(name):
     declared, defaults = settings.declared(name), Scenario.preset(name).settings
     reasons = ("no leader lasts", "simulates times of up to", "must be at", "must be above")
     for setting in declared:
-        values = settings.values_of(declared, setting, defaults)
+        values = settings.permitted_values(declared, setting, defaults)
         for value in values[0], values[-1]:
             try:
                 result = run(name, f"{setting}={value}", "stop.limit_ms=500", trials=1)
@@ -222,7 +222,7 @@ def test_a_documented_maximum_limits_advice_but_not_simulation(name):
         "check checks.toml",
     ],
 )
-def test_an_unsupported_setting_is_refused_with_a_list_of_supported_settings(tmp_path, line):
+def test_an_unsupported_setting_is_rejected_with_a_list_of_supported_settings(tmp_path, line):
     keys = 'preset = "mongodb"\nheartbeatTimeoutSecs = 60\n'
     (tmp_path / "own.toml").write_text(keys, "utf-8")
     (tmp_path / "spec.toml").write_text(f'[base]\n{keys}[sweep]\n"cluster.nodes" = [3, 5]', "utf-8")

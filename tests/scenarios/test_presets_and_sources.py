@@ -127,7 +127,7 @@ def test_jraft_lowers_its_target_at_every_second_timeout(low, timeouts):
         *((f"{x} -p performance_multiplier=0", "must be", True) for x in ("vault", "openbao")),
     ],
 )  # fmt: skip
-def test_preset_notes_and_refusals_appear_only_where_they_apply(words, text, is_said):
+def test_preset_notes_and_rejections_appear_only_where_they_apply(words, text, is_said):
     done = command("run", *words.split(), "-n", "5")
     assert (text in " ".join((done.stdout + done.stderr).split())) == is_said
 

@@ -81,7 +81,7 @@ def test_a_scenario_with_parts_is_written_and_read_again(tmp_path):
         (["middle=5"], "not a table"),
     ],
 )
-def test_impossible_range_parts_are_refused(parts, says):
+def test_impossible_range_parts_are_rejected(parts, says):
     with pytest.raises(InputError, match=f"^-p: {KEY}.*{says}"):
         ends(*(f"{KEY}.{part}" for part in parts))
 
@@ -125,7 +125,7 @@ def test_range_parts_work_in_sweep_files():
         (f"{KEY}=[500,900]", [f"{KEY}.low=500,700", f"{KEY}.high=900,990"]),
     ],
 )
-def test_an_option_that_the_points_would_override_is_refused(override, varied):
+def test_an_option_that_the_points_would_override_is_rejected(override, varied):
     axes = [*map(parse_list, varied)]
     with pytest.raises(InputError, match=r"^-p: .* var(y|ies)"):
         Spec.from_dict({"base": {"preset": "etcd-3.5"}}, overrides=[override], axes=axes)
@@ -156,7 +156,7 @@ def test_ranges_can_have_units(text, values):
         ("1%..5%", "a unit that does not suit this key"),
     ],
 )
-def test_ranges_with_ambiguous_units_are_refused(written, says):
+def test_ranges_with_ambiguous_units_are_rejected(written, says):
     with pytest.raises(InputError, match=says):
         parse_range(f"timeouts.heartbeat_ms={written}")
 

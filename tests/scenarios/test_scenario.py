@@ -130,7 +130,7 @@ def test_every_preset_loads() -> None:
         ("zzz", "unknown preset; presets: availsim, "),
     ],
 )
-def test_an_unknown_preset_is_refused_with_a_hint(name: str, hint: str, tmp_path: Path) -> None:
+def test_an_unknown_preset_is_rejected_with_a_hint(name: str, hint: str, tmp_path: Path) -> None:
     assert hint in refusal(Scenario.preset, name)
     path = file(tmp_path, f'preset = "{name}"')
     message = refusal(Scenario.load, path)
@@ -278,7 +278,7 @@ BAD = [
 
 @pytest.mark.sampled
 @pytest.mark.parametrize(("key", "value", "hint"), BAD, ids=[f"{k}={v[:20]}" for k, v, _ in BAD])
-def test_invalid_values_are_refused(key: str, value: str, hint: str, tmp_path: Path) -> None:
+def test_invalid_values_are_rejected(key: str, value: str, hint: str, tmp_path: Path) -> None:
     path = file(tmp_path, f"{key} = {value}\n")
     written = tomllib.loads(f"value = {value}")["value"]
     for message, source in (
@@ -306,7 +306,7 @@ def test_invalid_values_are_refused(key: str, value: str, hint: str, tmp_path: P
         ("from = 0, to = 1, one_way = 1, loss = 1", "network.link[0].one_way", "true or false"),
     ],
 )
-def test_invalid_links_are_refused(entry: str, key: str, hint: str, tmp_path: Path) -> None:
+def test_invalid_links_are_rejected(entry: str, key: str, hint: str, tmp_path: Path) -> None:
     path = file(tmp_path, f"network.link = [{{ {entry} }}]")
     message = refusal(Scenario.load, path)
     assert message.startswith(f"{path}: {key}: ")
@@ -374,7 +374,7 @@ def test_errors_about_several_keys_name_the_highest_layer(
     assert hint in message
 
 
-def test_keys_without_an_effect_are_refused(tmp_path: Path) -> None:
+def test_keys_without_an_effect_are_rejected(tmp_path: Path) -> None:
     crash = Scenario.preset("paper", ["stop.duration_ms=900"])
     assert refusal(crash.check_effects) == (
         "-p: stop.duration_ms: value 900: "
@@ -407,7 +407,7 @@ def test_keys_without_an_effect_are_refused(tmp_path: Path) -> None:
         (b"#" * (2 * 2**20 + 1), "is over 2 MiB"),
     ],
 )
-def test_unusable_files_are_refused(content: bytes, hint: str, tmp_path: Path) -> None:
+def test_unusable_files_are_rejected(content: bytes, hint: str, tmp_path: Path) -> None:
     path = tmp_path / "bad.toml"
     path.write_bytes(content)
     message = refusal(Scenario.load, path)
@@ -415,7 +415,7 @@ def test_unusable_files_are_refused(content: bytes, hint: str, tmp_path: Path) -
     assert hint in message
 
 
-def test_missing_files_and_directories_are_refused(tmp_path: Path) -> None:
+def test_missing_files_and_directories_are_rejected(tmp_path: Path) -> None:
     assert (
         refusal(Scenario.load, tmp_path / "gone.toml") == f"{tmp_path / 'gone.toml'}: no such file"
     )
@@ -459,7 +459,7 @@ def test_override_values_are_parsed(text: str, key: str, value: object) -> None:
         'cluster.log="equal',
     ],
 )
-def test_an_override_without_key_or_value_is_refused(text: str) -> None:
+def test_an_override_without_key_or_value_is_rejected(text: str) -> None:
     with pytest.raises(InputError) as caught:
         Scenario.from_dict({}, overrides=[text])
     assert str(caught.value).startswith("-p: ")

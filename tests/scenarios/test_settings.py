@@ -173,7 +173,7 @@ def test_the_lease_follows_the_multiplier() -> None:
         ),
     ],
 )
-def test_invalid_setting_values_are_refused(name: str, given: list[str], problem: str) -> None:
+def test_invalid_setting_values_are_rejected(name: str, given: list[str], problem: str) -> None:
     with pytest.raises(InputError) as error:
         Scenario.preset(name, given)
     assert str(error.value) == problem
@@ -236,7 +236,7 @@ def test_a_copied_preset_keeps_its_settings(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_invalid_setting_declarations_are_refused(
+def test_invalid_setting_declarations_are_rejected(
     tmp_path: Path, declaration: str, problem: str
 ) -> None:
     path = file(tmp_path, f"[settings.x]\n{declaration}")
@@ -295,7 +295,7 @@ def test_the_layer_of_a_key_is_part_of_the_fingerprint() -> None:
     assert implied.fingerprint() != by_key.fingerprint()
 
 
-def test_a_sweep_refuses_a_file_for_a_setting() -> None:
+def test_a_sweep_rejects_a_file_for_a_setting() -> None:
     sweep = {"election-timeout": [{"ping": "ping.txt"}]}
     tables = {"common_random_numbers": False, "base": {"preset": "etcd-3.5"}, "sweep": sweep}
     with pytest.raises(InputError, match=r"settings\.election-timeout: .* must be a whole number"):

@@ -114,7 +114,7 @@ def test_catalog_entries_are_found_by_name(name: str, expected: list[str]) -> No
         ("", 'value "": unknown strategy'),
     ],
 )
-def test_an_unknown_name_is_refused(name: str, message: str) -> None:
+def test_an_unknown_name_is_rejected(name: str, message: str) -> None:
     with pytest.raises(InputError) as caught:
         strategy_catalog.find(name)
     assert message in str(caught.value)

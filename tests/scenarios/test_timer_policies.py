@@ -125,7 +125,7 @@ def test_redraw_and_keep_have_the_expected_event_masks() -> None:
     assert masks("keep", "redraw") == (keep[0] | constants.ON_CANDIDATE_STEP_DOWN, keep[1])
 
 
-def test_unknown_policies_are_refused() -> None:
+def test_unknown_policies_are_rejected() -> None:
     with pytest.raises(ValueError, match=r"^timer: must be one of redraw, keep, .*, not 'pol'"):
         masks("pol", "keep")
     with pytest.raises(ValueError, match=r"^step_down_timer: must be one of keep, redraw, not ''"):

@@ -203,7 +203,7 @@ def test_both_simulators_agree_to_the_nanosecond(name: str, tmp_path: Path) -> N
     ],
     ids=["a first tick", "a fast clock"],
 )
-def test_a_timer_that_could_expire_before_the_crash_is_refused(tables: Tables) -> None:
+def test_a_timer_that_could_expire_before_the_crash_is_rejected(tables: Tables) -> None:
     """With a leader crash, the shortest real timeout must be longer than `heartbeat_ms`.
 
     A timer of k ticks can expire after little more than k - 1 ticks, and a fast clock shortens it.

@@ -170,7 +170,7 @@ def test_the_chance_of_being_faster_counts_the_paired_wins():
     assert chance == close(np.mean(new < old) + np.mean(new == old) / 2)
 
 
-def test_availability_is_the_share_of_time_with_a_leader():
+def test_availability_is_the_fraction_of_time_with_a_leader():
     row = pinned("compare/availability", "comparisons[network.loss=0.2 rate.availability].")
     run = raftfast.run("paper", 200, kind="steady", duration_ms=1000, loss=0.2)
     assert row["value"] == close(1 - run.samples["unavailable_ms"].mean() / 1000)

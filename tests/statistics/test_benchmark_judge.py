@@ -44,7 +44,7 @@ def test_a_run_without_a_value_counts_as_the_slowest_of_its_side():
 @pytest.mark.parametrize(
     ("iterations", "timer_us"), [(1, 1.5 * 3 / 4), (2, 1.5 / 4), (4, 0), (8, 0), (0, 0)]
 )
-def test_the_timer_explains_a_share_of_each_iteration(iterations, timer_us):
+def test_the_timer_explains_a_fraction_of_each_iteration(iterations, timer_us):
     old = runs(0.001, 0.001, 0.001, iterations=4)
     for excess_us in -0.001, 0.001:
         new_ms = (1.25 + timer_us + excess_us) / 1000

@@ -81,6 +81,6 @@ def test_a_correction_keeps_the_order_and_lowers_nothing(name, ps):
 
 @pytest.mark.parametrize("name", ["holm", "bh"])
 @pytest.mark.parametrize("p", [-0.1, 1.1, float("nan")])
-def test_invalid_p_values_are_refused(name, p):
+def test_invalid_p_values_are_rejected(name, p):
     with pytest.raises(ValueError, match="a p-value is from 0 to 1"):
         CORRECTIONS[name]([0.5, p])

@@ -19,7 +19,7 @@ from raftfast.statistics.columns import (
     COLUMNS,
     Columns,
     block_digest,
-    digest_of,
+    run_digest,
     weighted_sums,
     weights,
 )
@@ -34,7 +34,7 @@ DIGESTED = COLUMNS[: COLUMNS.index("needless_campaigns") + 1]
 
 
 def by_definition(values):
-    """The digest as `digest_of` and `block_digest` define it, computed value by value."""
+    """The digest as `run_digest` and `block_digest` define it, computed value by value."""
     trials = values.shape[1]
     values = np.vstack([values[: len(DIGESTED)], values[COLUMNS.index("committed_ms")] + 1])
     hashes = [hashlib.sha256(x.encode()).digest() for x in [*DIGESTED, "committed_ms", "trial"]]
@@ -80,7 +80,7 @@ def in_chunks(values, ends):
 @given(columns(shares=(0.0, 0.3)))
 def test_the_digest_follows_its_definition(values):
     assert in_chunks(values, [0, values.shape[1]]).digest() == by_definition(values)
-    assert digest_of(values.shape[1], [hashed(values)]) == by_definition(values)
+    assert run_digest(values.shape[1], [hashed(values)]) == by_definition(values)
 
 
 @pytest.mark.parametrize("trials", [BLOCK - 1, BLOCK, BLOCK + 1, 2 * BLOCK, 2 * BLOCK + 7])
@@ -90,7 +90,7 @@ def test_blocks_are_hashed_separately(trials):
     values[1, :BLOCK] %= 100
     expected = by_definition(values)
     blocks = [hashed(values[:, at : at + BLOCK]) for at in range(0, trials, BLOCK)]
-    assert digest_of(trials, blocks) == expected
+    assert run_digest(trials, blocks) == expected
     assert in_chunks(values, [*range(0, trials, BLOCK), trials]).digest() == expected
 
 
@@ -114,7 +114,7 @@ def test_every_value_changes_the_digest(values, data):
 
 def test_the_order_and_number_of_blocks_change_the_digest():
     one, two = b"1" * 32, b"2" * 32
-    digests = {digest_of(n, blocks) for n in (1, 2) for blocks in ([], [one, two], [two, one])}
+    digests = {run_digest(n, blocks) for n in (1, 2) for blocks in ([], [one, two], [two, one])}
     assert len(digests) == 6
 
 
@@ -123,6 +123,6 @@ def test_a_run_has_the_digest_of_its_blocks(engine):
     trials = BLOCK + 300
     worker = Worker(engine_config(scenario), engine)
     blocks = [hashed(worker.run(1, first, count)[0]) for first, count in ((0, BLOCK), (BLOCK, 300))]
-    assert raftfast.run(scenario, trials, 1, engine=engine, jobs=2).digest == digest_of(
+    assert raftfast.run(scenario, trials, 1, engine=engine, jobs=2).digest == run_digest(
         trials, blocks
     )

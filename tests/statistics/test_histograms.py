@@ -25,12 +25,12 @@ from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.batch_summary import BatchSummary
 from raftfast.statistics.histograms.histograms import (
     Histograms,
-    block_of,
     merge,
     new_builder,
+    to_block,
 )
 from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
-from raftfast.sweeps.point_rows import summary_of
+from raftfast.sweeps.point_rows import point_summary
 
 from ..support.columns import CENSORED, TOP, columns, draw, samples
 from ..support.examples import examples
@@ -74,7 +74,7 @@ def test_merging_any_partition_reproduces_the_whole_exactly(both, values, whose)
         assert merged.to_bytes() == expected
 
 
-def test_more_trials_than_can_be_summed_up_are_refused():
+def test_more_trials_than_can_be_summed_up_are_rejected():
     one = histograms(np.zeros((len(COLUMNS), 3), dtype=np.int64))
     most = one
     for _ in range(38):
@@ -176,14 +176,14 @@ def test_a_flipped_bit_is_found_or_does_not_matter():
 
 
 @pytest.mark.parametrize("cut", [0, 1, 5, 6, 40, -1])
-def test_truncated_or_extended_encodings_are_refused(cut):
+def test_truncated_or_extended_encodings_are_rejected(cut):
     data = histograms(draw(["times"] * len(COLUMNS), 3, 60, 0.2)).to_bytes()
     for damaged in (data[:cut], data + b"\0"):
         with pytest.raises(ValueError, match="cannot be decompressed"):
             Histograms.from_bytes(damaged)
 
 
-def test_damage_with_a_valid_checksum_is_refused_or_makes_sense():
+def test_damage_with_a_valid_checksum_is_rejected_or_makes_sense():
     record = histograms(draw(["times"] * len(COLUMNS), 3, 4, 0.2)).to_bytes()
     original = zlib.decompress(record)
     rng = np.random.default_rng(5)
@@ -202,7 +202,7 @@ def test_damage_with_a_valid_checksum_is_refused_or_makes_sense():
         assert Histograms.from_bytes(found.to_bytes()) == found
 
 
-def test_a_sum_of_squares_that_would_overflow_in_a_merge_is_refused():
+def test_a_sum_of_squares_that_would_overflow_in_a_merge_is_rejected():
     values = np.zeros((len(COLUMNS), 2), dtype=np.int64)
     values[0] = [5000, 6000]
     gaps, counts, large = msgspec.msgpack.decode(zlib.decompress(histograms(values).to_bytes()))
@@ -219,7 +219,7 @@ def test_the_extreme_sums_that_are_possible_are_read(middle):
 
 
 @pytest.mark.parametrize("total", [18_999, 23_001])
-def test_a_sum_that_contradicts_the_extremes_is_refused(total):
+def test_a_sum_that_contradicts_the_extremes_is_rejected(total):
     values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
     values[0] = [5000, 7000, 9000]
     gaps, counts, large = msgspec.msgpack.decode(zlib.decompress(histograms(values).to_bytes()))
@@ -340,7 +340,7 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
         values[CENSORED] = 0
         values[CENSORED, -1] = censored
         records.append(histograms(values, engine))
-        table, (numbers,) = BatchSummary(block_of(records[-1:]), [outage_ms], stops).statistics()
+        table, (numbers,) = BatchSummary(to_block(records[-1:]), [outage_ms], stops).statistics()
         expected.append(table[numbers])
         if not censored:
             mean = np.mean([value for value in row if value >= 0])
@@ -348,7 +348,7 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
             assert table[numbers, 1] == pytest.approx(means, rel=1e-14)
     outages_ms = [outage_ms for _, outage_ms, _ in cases]
     order = [*range(len(cases))] * 2
-    block = block_of([records[i] for i in order])
+    block = to_block([records[i] for i in order])
     batch = BatchSummary(block, [outages_ms[i] for i in order], stops * len(order))
     table, numbers = batch.statistics()
     np.testing.assert_array_equal(table[numbers], [expected[i] for i in order])
@@ -373,7 +373,7 @@ def check_censored(values, stop, outage_ms=None):
     assert strict([metrics, rates]) == [metrics, rates]
     expected, expected_rates = plain_summary(samples(values), stop=stop, outage_ms=outage_ms)
     assert rates == expected_rates
-    batch = BatchSummary(block_of([histograms(values)] * 2), [outage_ms] * 2, [stop] * 2)
+    batch = BatchSummary(to_block([histograms(values)] * 2), [outage_ms] * 2, [stop] * 2)
     table, (_, numbers) = batch.statistics()
     for (name, entry), row in zip(metrics.items(), table[numbers], strict=True):
         assert [key for key in entry if key != "p99.99"] == list(expected[name])
@@ -449,7 +449,7 @@ def test_a_run_and_its_histograms_give_the_same_summary(name):
     assert (found.trials, found.censored) == (trials, result.censored)
     assert found.total("violations") == result.violations
     assert found.total("messages") == result.samples["messages"].sum()
-    rates = summary_of(found, scenario)[1]
+    rates = point_summary(found, scenario)[1]
     for key, rate in result.summary()["rates"].items():
         assert rates[key]["value"] == rate["value"]
         assert rates[key]["ci95"] == pytest.approx(rate["ci95"], rel=1e-9)

@@ -113,7 +113,7 @@ def test_run_shows_who_wins_if_the_servers_differ(words, is_shown):
 
 
 @pytest.mark.parametrize(("hits", "events"), [(1, 0.0513), (2, 0.3554), (3, 0.8177)])
-def test_a_share_of_few_hits_begins_at_the_limit_of_a_poisson_mean(hits, events):
+def test_a_fraction_of_few_hits_begins_at_the_limit_of_a_poisson_mean(hits, events):
     assert share(hits, 5000).low == pytest.approx(events / 5000, rel=0.003)
     assert share(hits, 5000, unknown=7) == (None, share(hits, 5000).low, share(hits + 7, 5000).high)
 

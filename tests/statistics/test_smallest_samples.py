@@ -135,7 +135,7 @@ def test_two_values_suffice_for_a_breach_of_the_mean():
     assert breaches.mean_p_value(Ordered(new.values[:1]), old, Limit(0.0, 1.0)) == 1
 
 
-def test_a_share_of_faster_trials_stays_between_0_and_1():
+def test_a_fraction_of_faster_trials_stays_between_0_and_1():
     slow, fast = np.arange(10.0) + 99, np.arange(10.0)
     slow[0] = 8.5
     assert means.superiority(slow, fast, paired=False).ci95[1] == 0.5

@@ -266,7 +266,7 @@ def test_an_entry_is_always_strict_json_with_the_same_keys(rows, limit):
     assert all(low <= high or math.isclose(low, high) for low, high in pairwise(present))
 
 
-def test_invalid_samples_are_refused():
+def test_invalid_samples_are_rejected():
     with pytest.raises(ValueError, match="finite or nan, found inf"):
         summarise(np.array([1.0, np.inf]))
 
@@ -292,7 +292,7 @@ def test_rates_of_zero_and_one_have_exact_interval_ends():
 
 
 @pytest.mark.parametrize(("hits", "trials"), [(-1, 3), (4, 3), (0, -1)])
-def test_an_impossible_rate_is_refused(hits, trials):
+def test_an_impossible_rate_is_rejected(hits, trials):
     with pytest.raises(ValueError, match="hits must be between"):
         rate(hits, trials)
 

@@ -32,7 +32,7 @@ NOT_FOLLOWED = {
         "(ping -q?)",
         "--per cannot group",
         "--failed-if overrules",
-        "run was with --samples",
+        "did not always run with --samples",
         "(--crashes: {})",
     ],
     "is part of --help": ["(see `raftfast run --help`)", "a name from `", "To vary it, use"],

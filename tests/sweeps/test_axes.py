@@ -102,7 +102,7 @@ def test_a_range_stops_at_its_stated_end(start: int, count: int, step: int, digi
         ({"start": 0, "stop": 1e9, "step": 1e-6}, f"at most {POINTS_MAX:,} points"),
     ],
 )
-def test_invalid_ranges_are_refused(written: Any, reason: str) -> None:
+def test_invalid_ranges_are_rejected(written: Any, reason: str) -> None:
     message = refusal(values, "network.loss", written)
     assert message.startswith("wan.toml: network.loss: ")
     assert reason in message
@@ -188,7 +188,7 @@ def test_files_in_options_are_relative_to_the_working_directory(
         (parse_list, "timeouts.election_ms=[150,300", "must be a TOML value"),
     ],
 )
-def test_invalid_axis_options_are_refused(call: Any, text: str, message: str) -> None:
+def test_invalid_axis_options_are_rejected(call: Any, text: str, message: str) -> None:
     assert message in refusal(call, text)
 
 

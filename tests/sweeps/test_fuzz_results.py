@@ -95,7 +95,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
-def test_mutated_results_files_are_read_or_refused_cleanly(folder: Path) -> None:
+def test_mutated_results_files_are_read_or_rejected_cleanly(folder: Path) -> None:
     good = folder / "good.db"
     failures = []
     for number in (-1, *seeds(3)):

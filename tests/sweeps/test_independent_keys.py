@@ -8,7 +8,7 @@ from raftfast import InputError, Scenario, Spec, run
 from raftfast.runs.config_groups import config_groups
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import builtin, named_strategies, preset
-from raftfast.statistics.columns import digest_of
+from raftfast.statistics.columns import run_digest
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.shared_tables import TABLES
 
@@ -92,4 +92,4 @@ def test_numeric_axes_share_one_scenario_and_one_group(monkeypatch):
     monkeypatch.setattr(Scenario, "from_layers", None)
     assert len([*config_groups((point, spec.simulated(point)) for point in expected)]) == 1
     parts = Runner(spec).run([Piece(point, 0, 20) for point in expected]).parts
-    assert {part.point: digest_of(20, [part.blocks]) for part in parts} == expected
+    assert {part.point: run_digest(20, [part.blocks]) for part in parts} == expected

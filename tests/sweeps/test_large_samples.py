@@ -62,7 +62,7 @@ def test_a_recipe_gives_the_same_values_with_another_math_library(monkeypatch):
     assert Spec.from_resolved(stored.parse(text)).parts.axes == spec.parts.axes
 
 
-def test_too_many_values_are_refused(monkeypatch):
+def test_too_many_values_are_rejected(monkeypatch):
     with pytest.raises(InputError, match="with 3 keys, use at most 6,666,666 points"):
         sample(7_000_000)
     monkeypatch.setattr(stored, "BYTES_MAX", 100)

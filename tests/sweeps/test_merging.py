@@ -59,7 +59,7 @@ def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
         "DELETE FROM distribution WHERE point = 15",
     ],
 )
-def test_a_damaged_shard_is_refused_and_leaves_a_valid_file(damage):
+def test_a_damaged_shard_is_rejected_and_leaves_a_valid_file(damage):
     with closing(sqlite3.connect("2.db")) as db, db:
         db.execute(damage)
     with pytest.raises(InputError, match=r"2\.db: is damaged"):

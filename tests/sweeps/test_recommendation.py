@@ -155,7 +155,7 @@ def test_an_edge_is_an_end_of_the_whole_sweep(grid):
         ({"metric": "nodes"}, "must be a metric"),
     ],
 )
-def test_invalid_arguments_are_refused(grid, arguments, message):
+def test_invalid_arguments_are_rejected(grid, arguments, message):
     with pytest.raises(InputError, match=message):
         grid.recommend(**arguments)
 

@@ -50,7 +50,9 @@ def decided(
     metric = estimates(values, half)
     counts = ~np.isnan(metric.value) & np.array(is_safe or [True] * len(values))[:, None]
     costs = (
-        Costs.of_times(metric, minimums) if is_time else Costs.of_amounts(metric, largest=largest)
+        Costs.from_times(metric, minimums)
+        if is_time
+        else Costs.from_amounts(metric, largest=largest)
     )
     return decide(costs, limits, np.where(counts, 0, np.inf), screen)
 

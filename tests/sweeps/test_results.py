@@ -51,7 +51,7 @@ def test_each_operator_selects_the_expected_values(text, holds):
 
 
 @pytest.mark.parametrize("end", ["count", "ratio", "sigma", "shape"])
-def test_a_dimensionless_part_of_a_time_key_refuses_a_unit(end):
+def test_a_dimensionless_part_of_a_time_key_rejects_a_unit(end):
     with pytest.raises(raftfast.InputError, match="a number without a unit"):
         parse_conditions(f"election_ms.{end}<1s", str, ())
 
@@ -144,7 +144,7 @@ def test_a_merge_keeps_the_most_trials_with_their_samples(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_merge_refuses_different_results_of_the_same_trials(tmp_path, monkeypatch):
+def test_a_merge_rejects_different_results_of_the_same_trials(tmp_path, monkeypatch):
     tables, paths = {"trials": 2, "sweep": {"cluster.nodes": [3]}}, [tmp_path / x for x in "ab"]
     raftfast.sweep(tables, paths[0], **ALONE).close()
     monkeypatch.setattr("raftfast.sweeps.point_rows.digest_of", lambda *_: "other")

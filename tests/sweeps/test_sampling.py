@@ -107,7 +107,7 @@ def test_log_rounds_for_integer_keys() -> None:
         ({"keys": {"cluster.nodes": {"choice": []}}}, "at least one"),
     ],
 )
-def test_invalid_samples_are_refused(change: dict[str, Any], message: str) -> None:
+def test_invalid_samples_are_rejected(change: dict[str, Any], message: str) -> None:
     sample = {"method": "random", "points": 5, "keys": KEYS} | change
     sample = {key: value for key, value in sample.items() if value is not None}
     with pytest.raises(InputError) as caught:

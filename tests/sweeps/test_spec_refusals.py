@@ -157,7 +157,7 @@ BAD_SPECS = {
 
 
 @pytest.mark.parametrize(("text", "message"), BAD_SPECS.items(), ids=range(len(BAD_SPECS)))
-def test_invalid_specs_are_refused(tmp_path: Path, text: str, message: str) -> None:
+def test_invalid_specs_are_rejected(tmp_path: Path, text: str, message: str) -> None:
     assert refusal(tmp_path, text).startswith(message)
 
 
@@ -204,7 +204,9 @@ def test_invalid_specs_are_refused(tmp_path: Path, text: str, message: str) -> N
         ),
     ],
 )
-def test_invalid_options_are_refused(tmp_path: Path, options: dict[str, Any], message: str) -> None:
+def test_invalid_options_are_rejected(
+    tmp_path: Path, options: dict[str, Any], message: str
+) -> None:
     text = f"{NODES}[[zip]]\nnode.process_ms = [0, 1]\nnode.persist_ms = [0, 1]\n"
     if "overrides" not in options:
         text += "[[exclude]]\ncluster.nodes = 5\n"

@@ -159,7 +159,7 @@ def test_samples_are_stored_with_their_values() -> None:
         pytest.param(lambda tables: tables["contents"][0].update(law={"law": 3}), id="invalid-law"),
     ],
 )
-def test_invalid_stored_specs_are_refused(
+def test_invalid_stored_specs_are_rejected(
     folder: Path, change: Callable[[dict[str, Any]], None]
 ) -> None:
     tables = stored(load(folder))

@@ -34,7 +34,7 @@ def file(tmp_path):
     return path
 
 
-def test_a_foreign_file_is_refused(tmp_path):
+def test_a_foreign_file_is_rejected(tmp_path):
     text = tmp_path / "notes.db"
     text.write_text("all work and no play makes a dull database", "utf-8")
     other = tmp_path / "other.db"
@@ -76,7 +76,7 @@ def test_a_truncated_file_is_reported_as_damaged(file, cut):
     ("version", "problem"),
     [(99, "a newer raftfast (format 99); upgrade"), (1, "an older raftfast (format 1); run the s")],
 )
-def test_a_file_of_another_format_is_refused(file, version, problem):
+def test_a_file_of_another_format_is_rejected(file, version, problem):
     with sqlite3.connect(file) as db:
         db.execute(f"PRAGMA user_version = {version}")
     with pytest.raises(InputError, match=re.escape(f"was written by {problem}")):

@@ -83,7 +83,7 @@ def assert_damaged(ended: Ended) -> None:
     ],
     ids=["view", "trigger", "table", "column", "virtual", "missing"],
 )
-def test_foreign_tables_are_refused(file: Path, statements: list[str]) -> None:
+def test_foreign_tables_are_rejected(file: Path, statements: list[str]) -> None:
     change(file, *statements)
     assert_damaged(raftfast("status", file))
     assert_damaged(raftfast("merge", file.with_name("merged.db"), file))
@@ -98,7 +98,7 @@ def test_a_small_distribution_cannot_fill_the_memory() -> None:
         unpack_samples(data, 10)
 
 
-def test_samples_that_memory_cannot_hold_are_refused(
+def test_samples_that_memory_cannot_hold_are_rejected(
     good: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(memory, "physical_bytes", lambda: 1024)  # Ten trials take more.

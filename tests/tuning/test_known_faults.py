@@ -183,7 +183,7 @@ def test_the_report_names_the_member_whose_log_is_missing(tmp_path, name, winner
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", MIXED)
-def test_a_log_without_raft_lines_is_refused_only_if_it_is_alone(tmp_path, name):
+def test_a_log_without_raft_lines_is_rejected_only_if_it_is_alone(tmp_path, name):
     files, quiet = logs(tmp_path, name, "excerpt-1"), tmp_path / "quiet.log"
     quiet.write_text(
         "2026-03-01T10:00:00.000Z [INFO]  agent: Synced service: service=redis\n", "utf-8"

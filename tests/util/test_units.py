@@ -89,7 +89,7 @@ def test_ranges_of_times_are_parsed(text: str, ends: tuple[float, float]) -> Non
     assert lengths_ms(text) == ends
 
 
-def test_numbers_with_two_meanings_are_refused() -> None:
+def test_numbers_with_two_meanings_are_rejected() -> None:
     for convert, text in (
         (whole(1, 10**9), "10.000"),
         (lengths_ms, "1.000..5.000"),
@@ -109,7 +109,9 @@ def test_numbers_with_two_meanings_are_refused() -> None:
         (["tune", "--preset", "consul", "--stall-ms", "5000..200"], "must begin with the shorter"),
     ],
 )
-def test_invalid_quantities_are_refused_with_the_reason(arguments: list[str], problem: str) -> None:
+def test_invalid_quantities_are_rejected_with_the_reason(
+    arguments: list[str], problem: str
+) -> None:
     done = command(*arguments)
     assert done.returncode == 2
     assert problem in done.stderr
@@ -155,7 +157,7 @@ def test_a_time_is_parsed_identically_everywhere(text, time_ms):
 
 
 @pytest.mark.parametrize("text", ["1,500 ms", "1,500ms", "1,500 s"])
-def test_a_comma_before_three_digits_is_refused_everywhere(text):
+def test_a_comma_before_three_digits_is_rejected_everywhere(text):
     for read in _quantities(text):
         with pytest.raises((InputError, click.BadParameter), match=r"could be 1\.5.* or 1500"):
             read()
@@ -218,7 +220,10 @@ def test_the_decimal_mark_matters_only_if_a_number_implies_none(
     number, mark, with_point, with_comma
 ):
     assert units.decimal_mark(number) == mark
-    assert (units.value_of(number), units.value_of(number, ",")) == (with_point, with_comma)
+    assert (units.parse_decimal(number), units.parse_decimal(number, ",")) == (
+        with_point,
+        with_comma,
+    )
 
 
 def test_only_rounding_errors_are_taken_for_whole_numbers():

@@ -136,7 +136,7 @@ def test_a_transfer_first_completes_the_log_and_needs_a_leader_that_is_not_pause
     assert not samples["leader_changes"].any()
 
 
-def test_availability_is_the_share_of_time_with_a_working_leader():
+def test_availability_is_the_fraction_of_time_with_a_working_leader():
     scenario = Scenario.preset("paper").under("rolling-restart")
     result = raftfast.run(scenario, 500)
     share = result.summary()["rates"]["availability"]
@@ -199,7 +199,7 @@ def test_the_leadership_is_handed_to_no_witness(name, is_elected):
     assert ((result.samples["longest_outage_ms"] > 500) == is_elected).all()
 
 
-def test_unknown_and_impossible_built_in_scenarios_are_refused():
+def test_unknown_and_impossible_built_in_scenarios_are_rejected():
     with pytest.raises(InputError, match="did you mean bridge"):
         Scenario.preset("paper").under("bridg")
     with pytest.raises(InputError, match=r"needs cluster\.nodes of 3 or more, not 2"):

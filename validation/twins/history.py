@@ -72,7 +72,7 @@ class Cluster:
                 self.stopped.add(server)
             case "restart" | "resume":
                 self.stopped.remove(server)
-            case "cut" | "mend":
+            case "cut" | "reconnect":
                 self.cuts[frozenset((server, term_or_peer))] += 1 if what == "cut" else -1
 
     def working_times(self) -> Iterator[tuple[float, float]]:

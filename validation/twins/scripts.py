@@ -26,7 +26,7 @@ _LATENCIES_MS = ((1, 5), (1, 5), (20, 45), (60, 150))
 
 
 class Action(NamedTuple):
-    """A step for a driver. "cut" and "mend" affect the link from `server` to `peer`."""
+    """A step for a driver. "cut" and "reconnect" affect the link from `server` to `peer`."""
 
     at_ms: float
     do: str
@@ -162,7 +162,7 @@ def _actions(fault: Fault, nodes: int) -> Iterator[Action]:
     else:
         for link in _links(fault, nodes):
             yield Action(at_ms, "cut", *link)
-            yield Action(at_ms + fault["for_ms"], "mend", *link)
+            yield Action(at_ms + fault["for_ms"], "reconnect", *link)
 
 
 def _links(fault: Fault, nodes: int) -> list[tuple[int, int]]:

@@ -152,7 +152,7 @@ class LaneRoundMessages:
 
     @inline
     def time_of(self, place: Ints, began_at: Ints) -> Ints:
-        """Return the time of arrival in a result of `place_of`."""
+        """Return the time of arrival in a result of `find_place`."""
         return pick(place < LATE, began_at + (place >> COMPETITOR_BITS), LATE)
 
     def has_unknown_order(self, competitor: int, at: Ints) -> Mask:

@@ -29,7 +29,7 @@ from .style import (
     style,
     with_unit,
 )
-from .sweep_columns import Dimension, label_of
+from .sweep_columns import Dimension, value_label
 from .tooltips import explain
 
 _ROWS_MAX = 40
@@ -230,13 +230,13 @@ def _names(keys: Sequence[str]) -> str:
 
 
 def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
-    return shorten(" / ".join(label_of(values[key]) for key in keys), _LABEL_MAX)
+    return shorten(" / ".join(value_label(values[key]) for key in keys), _LABEL_MAX)
 
 
 def _tooltip(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
     keys = [
-        f"{short_name(key)} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)
+        f"{short_name(key)} = {value_label(row[key])}" for key in (*ranking.per, *ranking.settings)
     ]
     values = [f"{metric_name(name)}: {number(_factor(name) * row[name], 4)}" for name in columns]
     return "\n".join([*keys, *values])

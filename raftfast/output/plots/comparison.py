@@ -18,7 +18,7 @@ from ...comparisons.sweep_points import averaged_rows
 from ...runs.result import Result
 from ...scenarios.named_strategies import named
 from ...statistics.metric import Metric
-from .cumulative import draw_curve, mark_limits, sample_of, set_axes
+from .cumulative import column_sample, draw_curve, mark_limits, set_axes
 from .many_sides import Row, draw_many_sides
 from .style import (
     FAINT,
@@ -163,7 +163,7 @@ def draw_in_rows(
         results[row] = side.result
 
     def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
-        samples = [sample_of(results[row], compared.main_time) for row in styles]
+        samples = [column_sample(results[row], compared.main_time) for row in styles]
         set_axes(axes, samples, [results[row] for row in styles])
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, shade=0.1, **look)
@@ -197,7 +197,7 @@ def draw_comparison(
     heights = [0.01] + [1] * max(1, len(metrics))
     grid = new_grid(figure, len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
     axes = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
-    samples = [sample_of(result, compared.main_time) for result in results]
+    samples = [column_sample(result, compared.main_time) for result in results]
     set_axes(axes, samples, results)
     for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
         # The reference curve is thicker, so that it stays visible under an identical curve.

@@ -47,7 +47,7 @@ _LOG_RATIO = 10
 """The axis is logarithmic if it would end at this multiple of the shortest p90."""
 
 
-def sample_of(result: Result, column: str) -> Sample:
+def column_sample(result: Result, column: str) -> Sample:
     """Return the times in a column, including censored trials. Trials without a time are left out,
     unless no trial has one."""
     if not result.has_samples:
@@ -181,7 +181,7 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     else:
         axes, below = new_panels(figure, 2, height_ratios=(4, 3))
     column = result.scenario.stop.main_time
-    sample = sample_of(result, column)
+    sample = column_sample(result, column)
     set_axes(axes, [sample], [result])
     draw_curve(axes, sample, **line_style(0))
     within = "at most" if column == "unavailable_ms" else "within"

@@ -102,7 +102,7 @@ class Layout:
                 if not near and Metric.of(full_metric(key)).column in (*COLUMNS, RATE):
                     meant += "; to plot a metric, use --by"
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
-            place = _axis_of(key, varying)
+            place = _find_axis(key, varying)
             if place in chosen:
                 problem = f"value {show(key)}: varies together with the key of {chosen[place]}"
                 raise InputError(problem, key=option)
@@ -126,7 +126,7 @@ class Layout:
 
         `widths` holds the length of the longest label of each axis.
         """
-        places = {option: _axis_of(key, varying) for option, key in self.chosen.items()}
+        places = {option: _find_axis(key, varying) for option, key in self.chosen.items()}
         ranks = {key: rank for rank, key in enumerate(self.order)}
 
         def importance(i: int) -> tuple[int, int]:
@@ -151,7 +151,7 @@ class Layout:
         return Arrangement(across, up, sorted(panels))
 
 
-def _axis_of(key: str, axes: Sequence[Axis]) -> int:
+def _find_axis(key: str, axes: Sequence[Axis]) -> int:
     return next(i for i, axis in enumerate(axes) if key in axis.keys)
 
 

@@ -22,7 +22,7 @@ from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
 from .style import COLOURS, FAINT, MISSING, new_figure, new_panels, plain_log_axis, style, with_unit
-from .sweep_columns import Dimension, Marks, PlottedColumn, label_of
+from .sweep_columns import Dimension, Marks, PlottedColumn, value_label
 from .tooltips import explain
 
 ROWS_MAX = 30
@@ -276,7 +276,7 @@ def _draw_band(axes: Axes, key: str, values: Sequence[Any], column: PlottedColum
     axes.set_xlabel(shorten(with_unit(key), _KEY_MAX))
     known = np.flatnonzero(np.isfinite(median)).tolist()
     texts = [
-        f"{short_name(key)} = {label_of(bins.values[i])}\nmedian {number(median[i], 4)}"
+        f"{short_name(key)} = {value_label(bins.values[i])}\nmedian {number(median[i], 4)}"
         for i in known
     ]
     explain(axes, x[known], median[known], texts)

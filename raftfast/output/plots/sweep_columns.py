@@ -171,7 +171,9 @@ class PlottedColumn(GridColumn):
             value, low, high = self.texts(i, 4, 4)
             interval = f"\n95 % interval {low} to {high}" if low != high else ""
             point = self.spec.point(int(self.point[i]))
-            keys = [f"{short_name(key)} = {label_of(swept)}" for key, swept in point.values.items()]
+            keys = [
+                f"{short_name(key)} = {value_label(swept)}" for key, swept in point.values.items()
+            ]
             lines = [point.name] if point.name else keys
             texts.append("\n".join([*lines, f"{self.label}: {value}{interval}"]))
         explain(axes, x[shown], y[shown], texts)
@@ -188,7 +190,7 @@ _LABEL_MAX = 28
 _TICKS_MAX = 8
 
 
-def label_of(value: Any) -> str:
+def value_label(value: Any) -> str:
     """Return the value of a key as a short label. A range is written with a dash between its
     ends."""
     value = typed(value)
@@ -214,7 +216,7 @@ class Dimension:
 
     @classmethod
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
-        labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
+        labels = [" / ".join(map(value_label, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = " / ".join(map(short_name, keys))
         return cls(name, labels, list(columns[0]) if numbers else None)

@@ -19,8 +19,8 @@ from .benchmark_table import (
     BenchmarkRow,
     benchmark_table,
     few_names,
-    rank_of,
     short_names,
+    verdict_rank,
     worst_first,
 )
 from .document import Hint, Item
@@ -183,7 +183,7 @@ def shown_trends(trends: Sequence[Trend]) -> list[Trend]:
 
 def _preference(trend: Trend) -> tuple[bool, int, bool]:
     is_changed_time = trend.has_changed and Metric.of(trend.metric).is_time
-    rank = rank_of(trend.verdict) if is_changed_time else 0
+    rank = verdict_rank(trend.verdict) if is_changed_time else 0
     return not is_changed_time, rank, not trend.steps
 
 

@@ -11,9 +11,9 @@ from ...comparisons.metric_rows import Comparison, too_few_for_same
 from ...comparisons.metrics import LEASE_COLUMNS
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
-from ...comparisons.sweep_points import averages, text_of
+from ...comparisons.sweep_points import averages, command_line_value
 from ...comparisons.variants import KeyLabel
-from ...comparisons.winner import ties_of
+from ...comparisons.winner import find_tied_sides
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from . import metrics
@@ -56,7 +56,7 @@ class ComparisonSummary:
         if len(self.results) < 3:
             return None
         trials = [Trials.of(result) for result in self.results.values()]
-        return ties_of(self.compared, self.compared.pairs, trials)
+        return find_tied_sides(self.compared, self.compared.pairs, trials)
 
     def label(self, name: str) -> str:
         by = self.compared.by
@@ -192,4 +192,4 @@ class ComparisonSummary:
 
 
 def group_name(group: Mapping[str, Any]) -> str:
-    return ", ".join(f"{key} = {text_of(value)}" for key, value in group.items())
+    return ", ".join(f"{key} = {command_line_value(value)}" for key, value in group.items())

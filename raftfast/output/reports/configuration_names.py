@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from ..._util.wording import joined, number, plural, time_text
-from ...scenarios.range_parts import PART_KEYS, range_of
+from ...scenarios.range_parts import PART_KEYS, timeout_range
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, is_time
@@ -75,7 +75,7 @@ class ConfigurationNames:
             return {key: swept[key] for key in self.choices}
         timeouts = recommendation.spec.table("timeouts", recommendation.point_of(row))
         for key in set(self.choices) - set(swept):
-            swept[key] = [int(end) if end % 1 == 0 else end for end in range_of(timeouts, key)]
+            swept[key] = [int(end) if end % 1 == 0 else end for end in timeout_range(timeouts, key)]
         return {key: swept[key] for key in self.choices}
 
     def configuration(self, row: int) -> str:

@@ -21,7 +21,7 @@ from .configuration_names import (
 )
 from .document import Aside, Item, Strong, Table, TwoLines
 from .metrics import short_metric_name
-from .point_cells import cells_of, key_names
+from .point_cells import column_cells, key_names
 from .table_width import TableLayout
 
 _WINNER, _TIED, _FAILING, _BEST_OF_EACH = ">", "~", "x", "*"
@@ -96,7 +96,7 @@ def _key_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]
     configurations = [names.values(row) for row in rows]
     columns: list[Column] = [("", marks)]
     for key in names.choices:
-        columns.append((short_name(key), cells_of([values[key] for values in configurations])))
+        columns.append((short_name(key), column_cells([values[key] for values in configurations])))
     return columns + [_constraint_column(names, limit, rows) for limit in recommendation.limits]
 
 

@@ -94,7 +94,7 @@ def describe_strategy(scenario: Scenario) -> str:
 
 
 def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
-    """Describe each built-in fault that the scenarios face, with its times in seconds."""
+    """Describe each built-in scenario that the scenarios face, with its times in seconds."""
     from ...scenarios.faults import fault_of
 
     by_name: dict[str, list[tuple[Scenario, TimedFault]]] = {}

@@ -11,7 +11,7 @@ from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, unrestricted_name
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
-from ...comparisons.winner import costs_of
+from ...comparisons.winner import side_costs
 from ...runs.long_run.expectation import FAILOVERS
 from ...statistics.differences import ALPHA
 from ...statistics.metric import RATE, Metric
@@ -295,7 +295,7 @@ class SideTable:
             column = rows[metric]
             first_row = next(row for row in column if row is not None)
             values = [first_row.reference, *(row.value if row else None for row in column)]
-            costs = costs_of(pairs, metric)
+            costs = side_costs(pairs, metric)
             direct_ties = ties[metric] if ties else None
             marks = _marks(costs, _may_be_best(column, costs, direct_ties))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":

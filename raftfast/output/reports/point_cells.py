@@ -33,7 +33,7 @@ def text(value: Any, column: str = "") -> str:
     return number(value, 5) if isinstance(value, float) else str(as_text(value))
 
 
-def cells_of(values: Sequence[Any], column: str = "") -> list[str]:
+def column_cells(values: Sequence[Any], column: str = "") -> list[str]:
     """Format values like `text`, but give all numbers the same decimals."""
     references = {value for value in values if isinstance(value, str)}
     if len(set(map(text, references))) < len(references):  # Files in two folders share a name.

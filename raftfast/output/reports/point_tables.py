@@ -13,7 +13,7 @@ from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
-from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, lower_bound_key
 from ...sweeps.analysis.configurations import is_condition
 from ...sweeps.analysis.regions import RELIABLE, Region
 from .document import (
@@ -23,7 +23,7 @@ from .document import (
     Strong,
     Table,
 )
-from .point_cells import as_option, cells_of, heading, key_names, key_values, text
+from .point_cells import as_option, column_cells, heading, key_names, key_values, text
 from .table_width import TableLayout
 
 if TYPE_CHECKING:
@@ -108,13 +108,13 @@ def _notes(ranking: BestPoints, *, follows_recommendation: bool) -> list[str]:
 
 
 def _bounds_note(ranking: BestPoints) -> list[str]:
-    has_bounds = any(bound_of(ranking.by) in row for row in ranking.rows)
+    has_bounds = any(lower_bound_key(ranking.by) in row for row in ranking.rows)
     return [_UNKNOWN_NOTE.format(ranking.by)] if has_bounds else []
 
 
 def _with_bounds(column: str, texts: Sequence[str], rows: Sequence[PointRow]) -> list[str]:
     """Replace the cell of each unknown value with its lower bound, if it has one."""
-    bounds = (row.get(bound_of(column)) for row in rows)
+    bounds = (row.get(lower_bound_key(column)) for row in rows)
     is_time = Metric.of(column).is_time
     return [
         cell if least is None else at_least(text(least, column), is_time=is_time)
@@ -182,11 +182,11 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
     for key in ranking.per:
-        columns.append((CodeText(key), cells_of([group.values[key] for group in groups])))
+        columns.append((CodeText(key), column_cells([group.values[key] for group in groups])))
     known = [_has_best_configuration(ranking, group) for group in groups]
     for key in ranking.settings:
         values = [row[key] if is_known else None for row, is_known in zip(rows, known, strict=True)]
-        columns.append((CodeText(key), cells_of(values)))
+        columns.append((CodeText(key), column_cells(values)))
     if ranking.ends:
         columns += _value_and_interval(ranking)
     if _shows_ties(ranking):
@@ -200,7 +200,7 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     requested = dict.fromkeys([*ranking.filtered, *ranking.more])
     others += [name for name in requested if name not in shown]
     for name in others:
-        columns.append((CodeText(name), cells_of([row[name] for row in rows], name)))
+        columns.append((CodeText(name), column_cells([row[name] for row in rows], name)))
     return [(name, _with_bounds(name, texts, rows)) for name, texts in columns]
 
 
@@ -307,7 +307,7 @@ def every_point(ranking: BestPoints) -> list[Item]:
     rows = sorted(ranking.rows, key=lambda row: row["point"])
     cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
     columns: dict[str, list[str]] = {
-        CodeText(key): cells_of([row[key] for row in rows]) for key in ranking.keys
+        CodeText(key): column_cells([row[key] for row in rows]) for key in ranking.keys
     }
     metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
     columns |= {name: cells[name] for name in metrics}

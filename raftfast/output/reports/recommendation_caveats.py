@@ -118,7 +118,7 @@ class Caveats:
             map(has_lasting_fault, recommendation.spec.kinds)
         ):
             sentences.append(
-                f"The {quantity(recommendation.by)} is measured without built-in faults."
+                f"The {quantity(recommendation.by)} is measured without built-in scenarios."
             )
         return sentences
 

@@ -23,7 +23,6 @@ from ...runs.result import Result
 from ...runs.stable_leaders import count_without_quorum
 from ...scenarios.caveats import begins_too_late, time_limit_caveat
 from ...scenarios.clients import LEASES
-from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
 from ...statistics.estimate import Estimate
 from ...statistics.histograms.reported_values import BARS
@@ -472,13 +471,19 @@ def _are_alike(entry: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     return all(entry[statistic] == other[statistic] for statistic in _COMPARED)
 
 
+def _depends_on_server(formula: str | None) -> bool:
+    if not formula:
+        return False
+    from ...scenarios.formulas import names_in  # Most runs have no formula, so keep start-up short.
+
+    return not names_in(formula).isdisjoint({"server", "priority"})
+
+
 def _possible_winners(scenario: Scenario) -> list[int]:
     """Return the servers that may win, if they can differ in their chances."""
     cluster = scenario.cluster
     timeouts = scenario.timeouts
-    has_server_timeouts = timeouts.server or {"server", "priority"} & names_in(
-        timeouts.formula or "0"
-    )
+    has_server_timeouts = timeouts.server or _depends_on_server(timeouts.formula)
     has_logs = isinstance(cluster.log, tuple) and len(set(cluster.log)) > 1
     has_topology = scenario.network.matrix or scenario.network.link
     has_rules = timeouts.code and timeouts.code.has_rules

@@ -54,7 +54,7 @@ def stall_facts(stalls: Mapping[str, Any] | None) -> list[str]:
 
 
 def faults(spec: Spec) -> list[str]:
-    """Describe the built-in faults of a sweep."""
+    """Describe the built-in scenarios of a sweep."""
     if not fault_lines(spec.kinds):
         return []
     return fault_lines([*spec.kinds, *_sampled_scenarios(spec)])

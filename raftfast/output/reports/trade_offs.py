@@ -34,7 +34,7 @@ def trade_off_notes(compared: Compared) -> list[str]:
     scenarios = [side.result.scenario for side in compared.sides if side.result]
     notes = failover_notes(scenarios)
     if any(map(has_lasting_fault, scenarios)):
-        notes.append("Failover and needless elections are measured without the built-in fault.")
+        notes.append("Failover and needless elections are measured without the built-in scenario.")
     return notes
 
 

@@ -180,7 +180,7 @@ class Timer:
     expires_ms: float
 
 
-def timers_of(rows: Sequence[int]) -> Iterator[Timer]:
+def decode_timers(rows: Sequence[int]) -> Iterator[Timer]:
     """Yield the election timers in the rows of a `TraceBuffer`, in the order they were set."""
     for i in range(0, len(rows), 8):
         at_ns, event, server, *_, expiry_ns = rows[i : i + 8]
@@ -222,7 +222,7 @@ def _sides_text(sides: Sides) -> str:
     return " | ".join(servers_text(side) for side in sides)
 
 
-def events_of(rows: Sequence[int], rules: RuleCaller | None) -> Iterator[TraceEvent]:
+def decode_events(rows: Sequence[int], rules: RuleCaller | None) -> Iterator[TraceEvent]:
     """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers."""
     rule_actions = iter(rules.traced if rules else ())
     group_of: dict[int, int] = {}

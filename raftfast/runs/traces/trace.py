@@ -16,7 +16,7 @@ from ...scenarios.scenario import Scenario
 from ...statistics.columns import COLUMNS, TIMES
 from ..engine_config import engine_config
 from ..worker import Worker
-from .events import Timer, TraceEvent, events_of, timers_of
+from .events import Timer, TraceEvent, decode_events, decode_timers
 from .term_summary import Term, summary, summary_lines
 
 _TRACE_ROWS = 4096
@@ -152,7 +152,7 @@ def trace(
     values, _ = interruptible(partial(worker.run, scenario.seed, trial, 1), worker.stop)
     buffer = worker.ensemble.trace_buffer
     rows = list(buffer.rows[: 8 * buffer.size])
-    events = tuple(events_of(rows, worker.ensemble.rules.caller))
+    events = tuple(decode_events(rows, worker.ensemble.rules.caller))
     outcome: dict[str, float | int | None] = {}
     for name, value in zip(COLUMNS, values[:, 0].tolist(), strict=True):
         if value < 0:
@@ -161,5 +161,5 @@ def trace(
             outcome[name] = value / NS_PER_MS
         else:
             outcome[name] = value
-    timers = tuple(timers_of(rows))
+    timers = tuple(decode_timers(rows))
     return Transcript(scenario, scenario.seed, trial, engine, events, outcome, timers=timers)

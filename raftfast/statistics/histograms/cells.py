@@ -1,4 +1,4 @@
-"""A table that quickly tells whether a value lies near one of some ranges."""
+"""A table that quickly shows whether a value lies near one of some ranges."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ class Histograms:
 
     def to_bytes(self) -> bytes:
         """Return about a kilobyte for 100 trials, and a few kilobytes for many trials."""
-        return pack(block_of([self]))[0]
+        return pack(to_block([self]))[0]
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Histograms):
@@ -301,7 +301,7 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
     return Histograms(*merged_bins(keys, counts), large)
 
 
-def block_of(records: Sequence[Histograms]) -> HistogramBlock:
+def to_block(records: Sequence[Histograms]) -> HistogramBlock:
     large = {}
     for point, record in enumerate(records):
         for series, values in sorted(record.large.items()):

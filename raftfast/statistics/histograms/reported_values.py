@@ -1,4 +1,4 @@
-"""Keeps only those values of a long run that the exact figures of its report will need."""
+"""Keeps only those values of a long run that its report needs for exact statistics."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ BARS = 8
 TAIL = 0.999
 """The values beyond this quantile are always exact, or each far quantile would need a pass."""
 
-_FIRST_SHARE = 1 / 50
+_FIRST_FRACTION = 1 / 50
 _VALUES_MIN = 10_000
 _SIGMAS = 6
 _BIN_MARGIN = 0.0021  # A little more than two bins.
@@ -47,7 +47,7 @@ class ReportedValues:
 
     def __init__(self, trials: int, run_again: Callable[[int], Columns]) -> None:
         self.trials = 0
-        self._first_trials = trials * _FIRST_SHARE
+        self._first_trials = trials * _FIRST_FRACTION
         self._run_again = run_again
         self._all: Columns | None = None
         self._lock = threading.Lock()
@@ -130,12 +130,12 @@ def _cells_for(ordered: Values, *, has_bars: bool) -> Cells | None:
     if size < _VALUES_MIN:
         return None
 
-    def around(share: float) -> NDArray[np.float64]:
-        spread = _SIGMAS * math.sqrt(size * share * (1 - share))
-        ranks = np.clip([size * share - spread, size * share + spread], 0, size - 1)
+    def around(level: float) -> NDArray[np.float64]:
+        spread = _SIGMAS * math.sqrt(size * level * (1 - level))
+        ranks = np.clip([size * level - spread, size * level + spread], 0, size - 1)
         return np.array(ordered[ranks.astype(int)], dtype=np.float64)
 
-    ranges = [around(share) for share in PERCENTILES.values()]
+    ranges = [around(level) for level in PERCENTILES.values()]
     ranges += [np.array([0, ordered[0]]), np.array([around(TAIL)[0], 2**61])]
     if has_bars:  # These lines follow `summary.histogram_edges`.
         # The minimum can still fall by about as much as the smallest values differ.

@@ -22,7 +22,7 @@ from ..specs.axes import are_numbers
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
-from .selection import inapplicable_mask, numbers_of, ranked
+from .selection import inapplicable_mask, numeric_column, ranked
 from .valid_values import has_value_beyond
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
@@ -58,7 +58,7 @@ _ROWS_MAX = 10_000
 PointRow = Mapping[str, Any]
 
 
-def bound_of(column: str) -> str:
+def lower_bound_key(column: str) -> str:
     """Return the key under which a `BestPoints` row stores the lower bound of an unknown value."""
     return f"{column}.at_least"
 
@@ -354,7 +354,7 @@ def _rows_with_bounds(
     for name in bounded:
         cells = [row[name] for row in rows.values()]
         for point, lower_bound in result.table.bounds(name, list(rows), cells).items():
-            rows[point][bound_of(name)] = lower_bound
+            rows[point][lower_bound_key(name)] = lower_bound
     return rows
 
 
@@ -538,8 +538,8 @@ def _frontiers(
     # Choose the signs so that smaller is better in both coordinates.
     x_sign = -1 if largest else 1
     y_sign = -1 if Metric.of(second).is_better_if_larger else 1
-    xs = numbers_of(result, by) * x_sign
-    ys = numbers_of(result, second, "frontier") * y_sign
+    xs = numeric_column(result, by) * x_sign
+    ys = numeric_column(result, second, "frontier") * y_sign
     ys[np.isin(numbers, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []

@@ -18,7 +18,7 @@ from ...statistics.effects import (
     VALUES_MAX,
     Levels,
     are_linked,
-    knots_of,
+    choose_knots,
     levels_in_grid,
     levels_of_scattered,
     product_of_scattered,
@@ -284,7 +284,7 @@ class _Scattered:
             key_values = [column[i] for i in finite_rows]
             if are_numbers(key_values):
                 numbers = np.array(key_values, dtype=np.float64)
-                knots = knots_of(numbers, len(axis.keys))
+                knots = choose_knots(numbers, len(axis.keys))
             else:
                 places = {text: i for i, text in enumerate(dict.fromkeys(map(repr, key_values)))}
                 numbers = np.array([places[repr(value)] for value in key_values], dtype=np.float64)
@@ -315,7 +315,8 @@ class _Scattered:
         count = max(self.means.size // 4, _POINTS_PER_KEY_MIN * len(self.axis))
         good = np.argsort(others, kind="stable")[:count]
         factors = [
-            (numbers[good], knots_of(numbers[good], len(self.axis))) for numbers, _ in self.settings
+            (numbers[good], choose_knots(numbers[good], len(self.axis)))
+            for numbers, _ in self.settings
         ]
         levels = levels_of_scattered(self.means[good], self.noise[good], factors)[key_index]
         return math.inf if levels is None else levels.spread()[2]

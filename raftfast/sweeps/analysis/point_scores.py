@@ -14,7 +14,7 @@ from ...scenarios.named_strategies import is_code
 from ...statistics.columns import BLOCK, Columns, block_digest, weighted_sums
 from ...statistics.histograms.packing import unpack_samples
 from ...statistics.metric import Metric
-from ...statistics.paired_effects import Scores, scores_of
+from ...statistics.paired_effects import Scores, trial_scores
 from ..part import DIGEST_BYTES, Part
 from ..specs.spec import Spec
 from ..storage.store import Store
@@ -67,7 +67,7 @@ class PointScores:
         self._scores[point] = None
         if trials is not None:
             timeout_ms = self._spec.table("timeouts", point).scaled_ms[1]
-            self._scores[point] = scores_of(self._metric, trials, timeout_ms)
+            self._scores[point] = trial_scores(self._metric, trials, timeout_ms)
 
     def _stored(self, whole: Part) -> Columns | None:
         trials = Columns()

@@ -55,13 +55,13 @@ class Costs(NamedTuple):
     band: float = 0.0
 
     @classmethod
-    def of_times(cls, metric: Estimates, minimums_ms: Floats | float = 0.0) -> Costs:
+    def from_times(cls, metric: Estimates, minimums_ms: Floats | float = 0.0) -> Costs:
         """Compare times by their ratios. A time counts as at least its condition's minimum."""
         times_ms = np.maximum(metric.value, np.maximum(minimums_ms, _TIME_MIN_MS))
         return cls(np.log(times_ms), _standard_errors(metric) / times_ms, math.log1p(BAND))
 
     @classmethod
-    def of_amounts(cls, metric: Estimates, *, largest: bool = False) -> Costs:
+    def from_amounts(cls, metric: Estimates, *, largest: bool = False) -> Costs:
         """Compare rates and counts by their differences, because they are often 0."""
         values = -metric.value if largest else metric.value
         return cls(values, _standard_errors(metric))

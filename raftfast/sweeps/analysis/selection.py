@@ -63,7 +63,7 @@ def inapplicable_mask(result: SweepColumns, column: str) -> Bools:
     return np.array([is_inapplicable[kind] for kind in kinds])
 
 
-def numbers_of(result: SweepColumns, name: str, option: str = "by") -> Floats:
+def numeric_column(result: SweepColumns, name: str, option: str = "by") -> Floats:
     """Return a column for all finished points. Raises InputError if the column is not numeric."""
     values = result[name]
     if values.dtype != np.float64:
@@ -107,7 +107,9 @@ class GridColumn:
         with result.unchanging():
             points_in_order = ranked(result, name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
-            columns = [numbers_of(result, column) for column in (name, *result.interval_of(name))]
+            columns = [
+                numeric_column(result, column) for column in (name, *result.interval_of(name))
+            ]
             meaningless = points[inapplicable_mask(result, result.column(name))]
         if meaningless.size:
             is_kept = ~np.isin(points_in_order, meaningless)

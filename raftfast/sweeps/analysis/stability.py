@@ -15,7 +15,7 @@ from ...errors import RaftfastError
 from ...runs.long_run.stability import Stability, check_stability
 from ...runs.long_run.stall_tolerance import has_spikes, tolerated_stall_ms
 from ...scenarios.faults import without_fault
-from ...scenarios.named_strategies import is_code, name_of
+from ...scenarios.named_strategies import is_code, timeouts_strategy_name
 from ...scenarios.scenario import Scenario
 from ..specs.spec import Spec
 from .cluster_runs import ClusterRuns, Task
@@ -79,12 +79,12 @@ class StabilityChecks(Screen):
         return errors[0]
 
     def _check(self, row: int, next_rows: Ints) -> None:
-        suspect, *others = self._columns
+        likely_failure, *others = self._columns
         # If this configuration fails at once, the workers are best used on the next ones.
-        later = [self._task(other, suspect) for other in next_rows]
-        (stability,) = self._runs.results([self._task(row, suspect)], later)
+        later = [self._task(other, likely_failure) for other in next_rows]
+        (stability,) = self._runs.results([self._task(row, likely_failure)], later)
         if not stability.is_stable:
-            self.rejected[row] = Flaw(stability, suspect)
+            self.rejected[row] = Flaw(stability, likely_failure)
             return
         results = self._runs.results([self._task(row, column) for column in others])
         for column, stability in zip(others, results, strict=True):
@@ -114,7 +114,7 @@ def distinct_clusters(spec: Spec, points: Ints, conditions: Sequence[str]) -> li
 def missing_code(spec: Spec) -> list[str]:
     """Return the names of the strategies whose code is not loaded."""
     points = [point for point in spec.strategy_points() if lacks_code(spec, point)]
-    names = (name_of(spec.table("timeouts", point)) or "" for point in points)
+    names = (timeouts_strategy_name(spec.table("timeouts", point)) or "" for point in points)
     return list(dict.fromkeys(names))
 
 
@@ -123,7 +123,7 @@ def lacks_code(spec: Spec, point: int) -> bool:
     return is_code(timeouts.strategy) and timeouts.code is None
 
 
-def tolerance_of(runs: ClusterRuns, points: Sequence[int]) -> Tolerance:
+def find_tolerance(runs: ClusterRuns, points: Sequence[int]) -> Tolerance:
     """Find the longest stall that all these points tolerate."""
     stall_ms = math.inf
     done = 0
@@ -148,7 +148,7 @@ def _tolerated_ms(spec: Spec, point: int, at_most_ms: float) -> float:
 
 
 def _cluster(spec: Spec, point: int) -> Scenario:
-    """Return a point's scenario without its built-in fault, and with equal terms."""
+    """Return a point's scenario without its built-in scenario, and with equal terms."""
     cluster = spec.scenario(point)
     if any(layer.fault for layer in cluster.description.base):
         cluster = without_fault(cluster)

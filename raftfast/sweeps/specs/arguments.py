@@ -46,7 +46,7 @@ def build_spec(
 ) -> Spec:
     """Return a new sweep. `given` is the path or the tables of a file, a `Scenario` or None."""
     if isinstance(given, str | os.PathLike):
-        parser = SpecParser.of_file(given, preset)
+        parser = SpecParser.from_file(given, preset)
     else:
         if given is None:
             tables: Any = {"base": with_preset({}, preset)}
@@ -54,7 +54,7 @@ def build_spec(
             tables = with_preset({"base": given}, preset)
         else:
             tables = with_preset(given, preset)
-        parser = SpecParser.of_tables(tables, None, Path.cwd())
+        parser = SpecParser.from_tables(tables, None, Path.cwd())
     codes: dict[str, Any] = {}
     loaded_axes = [_loaded(axis, codes) for axis in axes]
     parts = parser.parts(overrides, loaded_axes, under, keys, strategy)
@@ -62,12 +62,12 @@ def build_spec(
 
 
 def names_code(axis: Axis) -> bool:
-    return any(CODE_FILE.fullmatch(str(value)) for value in _strategies_of(axis))
+    return any(CODE_FILE.fullmatch(str(value)) for value in _axis_strategies(axis))
 
 
 def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
     """Replace the code among an axis's values with its reference, and add that code to `codes`."""
-    if not any(map(_is_object, _strategies_of(axis))) and not names_code(axis):
+    if not any(map(_is_object, _axis_strategies(axis))) and not names_code(axis):
         return axis
     from ...scenarios.strategy_code import load_strategies
 
@@ -77,7 +77,7 @@ def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
     return replace(axis, columns=(references,))
 
 
-def _strategies_of(axis: Axis) -> Sequence[object]:
+def _axis_strategies(axis: Axis) -> Sequence[object]:
     return axis.columns[0] if whole_key(axis.keys[0]) == STRATEGY else ()
 
 
@@ -111,11 +111,13 @@ def spec_arguments(
     if not vary and not lists and isinstance(given, Scenario | None):
         Scenario.of(None, **keys)  # Report a mistyped argument first.
         raise InputError("is missing; pass a scenario and vary={'nodes': [3, 5]}", key="vary")
-    axes = axes_of(vary, preset, formulas) + axes_of(lists, preset, formulas)
+    axes = build_axes(vary, preset, formulas) + build_axes(lists, preset, formulas)
     return {"given": given, "axes": axes, "preset": preset, "under": under, "keys": keys}
 
 
-def axes_of(vary: Mapping[str, Any], preset: str | None, formulas: Sequence[object]) -> list[Axis]:
+def build_axes(
+    vary: Mapping[str, Any], preset: str | None, formulas: Sequence[object]
+) -> list[Axis]:
     """Return the axes of `vary`, which may name settings and the parameters of formulas."""
     axes = []
     with listing_preset_settings(preset):

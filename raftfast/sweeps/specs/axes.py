@@ -119,7 +119,7 @@ def layer_key(key: str) -> str:
     return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
 
 
-def parts_of(key: str) -> list[str]:
+def key_parts(key: str) -> list[str]:
     """Return the names after the `layer_key`, such as ["plus"] for network.latency_ms.plus."""
     return key[len(layer_key(key)) :].split(".")[1:]
 
@@ -220,7 +220,7 @@ def check_key(key: str, at: Origin) -> None:
 
 def is_integer_key(key: str) -> bool:
     """Return whether a key takes whole numbers only."""
-    return takes_whole_numbers(key if event_fields.field_of(key) else scenario_key(key))
+    return takes_whole_numbers(key if event_fields.parse_event_field(key) else scenario_key(key))
 
 
 def expand(key: str, written: object, at: Origin) -> list[Any]:
@@ -251,7 +251,7 @@ def _without_units(key: str, value: object, folder: Path | None = None) -> Any:
     ((whole, value),) = from_keys({key: value}, source=None, folder=PurePath()).values.items()
     if folder is not None:
         value = with_absolute_paths(whole, value, folder)
-    for part in parts_of(key):
+    for part in key_parts(key):
         value = value[part]  # type: ignore[index]
     return value
 
@@ -380,7 +380,7 @@ def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
     """Read the axes of [sweep], followed by those of each [[zip]]. Raises InputError if invalid."""
     at = Origin("sweep", source)
     axes = [_single_key_axis(key, written, at.part(key)) for key, written in entries(sweep, at)]
-    for table, at in tables_of(zips, Origin("zip", source)):
+    for table, at in listed_tables(zips, Origin("zip", source)):
         columns = {key: expand(key, written, at.part(key)) for key, written in entries(table, at)}
         if not columns:
             raise at.error("has no key")
@@ -392,7 +392,7 @@ def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
     return axes
 
 
-def tables_of(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
+def listed_tables(value: object, at: Origin) -> Iterator[tuple[Any, Origin]]:
     """Yield each table of a list with its origin. Raises InputError if the value is not a list."""
     if not isinstance(value, list):
         raise at.mismatch(value, f"a list of tables, [[{at.key}]]")

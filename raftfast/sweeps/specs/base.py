@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ..._util.error_messages import Origin
 from ...errors import InputError
 from ...scenarios import builtin
-from ...scenarios.description import Description, Layers, preset_layers, preset_of
+from ...scenarios.description import Description, Layers, find_preset, preset_layers
 from ...scenarios.given import Layer
 from ...scenarios.layers import flatten, from_keys
 from ...scenarios.preset import full_name, is_preset
@@ -87,7 +87,7 @@ class Base:
         return base
 
     @classmethod
-    def of_scenario(
+    def from_scenario(
         cls, layers: Layers, over: Layers, source: str | None, folder: PurePath
     ) -> Base:
         """Return the base for the layers of a scenario that is used in place of a sweep file.
@@ -96,7 +96,7 @@ class Base:
         in `raftfast run`.
         """
         base = cls(BaseSources(None, None, None), Layer(source, folder, {}), over, source, folder)
-        preset = preset_of(layers)
+        preset = find_preset(layers)
         base.sources = BaseSources(preset, _SELF, None)
         base.presets = {preset: layers[:1]} if preset else {}
         base.files[_SELF] = layers[len(base.presets) :]
@@ -155,7 +155,7 @@ class Base:
     def _read_file(self, folder: Path, name: str) -> Layers:
         path = folder / os.path.expanduser(name)
         try:
-            return Description.of_file(path).base
+            return Description.from_file(path).base
         except InputError as error:
             raise Origin("file", self.source).wrong(name, str(error)) from None
 

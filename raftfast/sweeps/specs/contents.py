@@ -16,7 +16,7 @@ from ..._util.units import MS_MAX
 from ...errors import InputError
 from ...readers.latency_matrix import Latencies
 from ...scenarios.distributions import Distribution, is_valid
-from ...scenarios.event_fields import shape_of
+from ...scenarios.event_fields import key_shape
 from ...scenarios.given import Layer
 from ...scenarios.layers import from_keys
 from ...scenarios.resolve import ParsedFiles, names_file, parse_value
@@ -34,7 +34,7 @@ def read(
     Unreadable files are skipped. The error is raised later, by the scenario that needs the file.
     """
     for key, value in values:
-        if shape_of(key) and names_file(key, value):
+        if key_shape(key) and names_file(key, value):
             with suppress(InputError):
                 parse_value(key, value, Layer(source, folder, {}), parsed_files)
 
@@ -109,7 +109,7 @@ def comparable_value(
         return value
     layer = from_keys({key: value}, source=source, folder=folder)
     ((whole, written),) = layer.values.items()
-    shape = shape_of(whole)
+    shape = key_shape(whole)
     if shape is None or not names_file(whole, written):
         is_range = shape and shape.is_range
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.error_messages import NAMES_WIDTH, Origin, hint, listed, show
 from ...errors import InputError
-from .axes import POINTS_MAX, Axis, are_numbers, comparable, entries, tables_of
+from .axes import POINTS_MAX, Axis, are_numbers, comparable, entries, listed_tables
 
 if TYPE_CHECKING:
     import numpy as np
@@ -173,7 +173,7 @@ def read_excludes(
     """
     excludes = []
     swept = [key for axis in axes for key in axis.keys]
-    for table, at in tables_of(tables, Origin("exclude", source)):
+    for table, at in listed_tables(tables, Origin("exclude", source)):
         exclude = dict(entries(table, at))
         if not exclude:
             raise at.error("has no key; it would exclude every point")

@@ -15,7 +15,7 @@ from msgspec import Struct
 from ..._util.error_messages import Origin
 from ...errors import InputError
 from ...scenarios import builtin
-from ...scenarios.event_fields import field_of
+from ...scenarios.event_fields import parse_event_field
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
@@ -195,7 +195,7 @@ def _written_by_name(sources: Mapping[str, Iterable[Layer]]) -> dict[str, list[_
 def _read(layer: _Layer) -> Layer:
     values = dict(layer.values)
     for key in values:
-        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key) or field_of(key)
+        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key) or parse_event_field(key)
         if key not in KEYS and key != SETTINGS and not is_part:
             raise InputError("unknown key", key=key)
     if SETTINGS in values:

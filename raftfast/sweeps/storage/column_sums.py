@@ -26,12 +26,12 @@ def row_sums(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sum
     `stored` holds the statistics as `as_stored` returns them.
     """
     cells = list(zip(*heads, strict=True))
-    weights = weights_of(cells[0])
+    weights = point_weights(cells[0])
     first = np.array([column_sum(weights, column) for column in cells], dtype=np.uint64)
     return np.append(first, np.einsum("i,ij->j", weights, _mixed(stored)))
 
 
-def weights_of(points: Sequence[int]) -> Sums:
+def point_weights(points: Sequence[int]) -> Sums:
     """Return an odd weight for each point, so that a change of any one cell changes the sum."""
     return (2 * np.array(points, dtype=np.uint64) + np.uint64(1)) * _GOLDEN
 

@@ -14,10 +14,10 @@ import numpy as np
 
 from ..._util.array_types import Floats
 from ...statistics.censoring import OPEN_RATES
-from ...statistics.histograms.histograms import block_of
+from ...statistics.histograms.histograms import to_block
 from ...statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistics
 from ...statistics.rates import bounds_behind
-from ..point_rows import rows_of
+from ..point_rows import block_rows
 from ..specs.spec import Spec
 from .store import RowBlock, Store
 
@@ -126,10 +126,10 @@ class CorrectedRows:
         for start in range(0, len(missing), _BLOCK):
             wholes = list(self._store.wholes(missing[start : start + _BLOCK]))
             points = [whole.point for whole in wholes]
-            block = block_of([whole.histograms() for whole in wholes])
+            block = to_block([whole.histograms() for whole in wholes])
             digests = [whole.blocks for whole in wholes]
             spec = self._spec()
-            rows = rows_of(block, digests, [spec.simulated(point) for point in points])
+            rows = block_rows(block, digests, [spec.simulated(point) for point in points])
             self._rows.update(zip(points, rows.statistics, strict=True))
         return {place: self._rows[point] for place, point in outdated.items()}
 

@@ -21,11 +21,11 @@ from ..part import Part
 from .sql_schema import (
     FORMAT,
     as_stored,
-    header_of,
-    metrics_of,
     part_checksum,
+    read_header,
     result_table,
     row_checksum,
+    stored_metrics,
 )
 
 OLDEST = 2
@@ -41,7 +41,7 @@ def migrate(db: sqlite3.Connection, version: int) -> None:
     """
     if version == OLDEST:
         _from_format_2(db)
-    if metrics_of(version) != rows.METRICS:
+    if stored_metrics(version) != rows.METRICS:
         _add_metrics(db)
     (stored,) = db.execute("PRAGMA user_version").fetchone()  # It may include WITH_RECIPE.
     db.execute(f"PRAGMA user_version = {stored - version + FORMAT}")
@@ -49,7 +49,7 @@ def migrate(db: sqlite3.Connection, version: int) -> None:
 
 def _add_metrics(db: sqlite3.Connection) -> None:
     """Add columns for the metrics introduced since the file was written."""
-    old = header_of(db)
+    old = read_header(db)
     head = old.index(rows.COUNTS[-1]) + 1
     new = rows.header(old[1 : head - len(rows.COUNTS)])
     # An added metric has no values, so its count is 0.
@@ -70,7 +70,7 @@ def _add_metrics(db: sqlite3.Connection) -> None:
 
 def _from_format_2(db: sqlite3.Connection) -> None:
     """Convert to format 3, which has different encodings for histograms, samples and checksums."""
-    names = header_of(db)
+    names = read_header(db)
     head = names.index(COUNTS[-1]) + 1
     _update(db, "result", ("checksum",), lambda row: (_row_checksum(row, names, head),))
     _update(db, "part", ("record", "checksum"), lambda row: _part(Part(*row[:-1]), row[-1]))

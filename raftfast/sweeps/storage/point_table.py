@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from ..._util.array_types import Floats
 from ...errors import InputError
 from ...scenarios.faults import has_lasting_fault
-from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
+from ...scenarios.range_parts import PART_KEYS, RANGES, range_part, timeout_range
 from ...statistics.estimate import Estimate, share
 from ...statistics.histograms.on_request import estimate
 from ...statistics.histograms.rows import COUNTS, METRICS
@@ -241,10 +241,10 @@ class PointTable:
         @cache
         def value(ends: tuple[float, float]) -> Any:
             if part:
-                return part_of(ends, part)
-            return [part_of(ends, "low"), part_of(ends, "high")]
+                return range_part(ends, part)
+            return [range_part(ends, "low"), range_part(ends, "high")]
 
-        return [value(range_of(self.spec.table("timeouts", point), key)) for point in points]
+        return [value(timeout_range(self.spec.table("timeouts", point), key)) for point in points]
 
     def _estimated(self, metric: Metric, points: Sequence[int]) -> dict[int, Estimate]:
         revision = self._store.file.revision()

@@ -88,7 +88,7 @@ def result_table(header: Sequence[str]) -> str:
     return f"CREATE TABLE result (point INTEGER PRIMARY KEY, {columns}, {_CHECKSUM})"
 
 
-def metrics_of(version: int) -> tuple[str, ...]:
+def stored_metrics(version: int) -> tuple[str, ...]:
     """Return the metrics stored in a given format version. Newer metrics are always appended."""
     columns = COLUMNS[: _COLUMNS_OF_3 + max(version - 3, 0)]
     return tuple(name for name in rows.METRICS if name in columns)
@@ -102,7 +102,7 @@ def objects(header: Sequence[str]) -> set[tuple[Any, ...]]:
         return set(db.execute(OBJECTS))
 
 
-def header_of(db: sqlite3.Connection) -> list[str]:
+def read_header(db: sqlite3.Connection) -> list[str]:
     """Return the column names of a file's `result` table, without the checksum column."""
     return [column[1] for column in db.execute("PRAGMA table_info(result)")][:-1]
 

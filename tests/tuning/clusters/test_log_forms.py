@@ -397,20 +397,20 @@ def test_every_json_log_layout_gives_the_same_stalls(form: str, tmp_path: Path) 
     assert data.days == 8
 
 
-def test_dates_with_slashes_of_a_single_day_are_refused(tmp_path: Path) -> None:
+def test_dates_with_slashes_of_a_single_day_are_rejected(tmp_path: Path) -> None:
     text = lines(lambda at, text: f"{at:07/12/2026 %H:%M:%S},a,etcd[1469]: {text}")
     with pytest.raises(InputError, match="the day or the month could be first"):
         read_cluster([write(tmp_path / "log", text)])
 
 
-def test_late_heartbeats_without_their_text_are_refused(tmp_path: Path) -> None:
+def test_late_heartbeats_without_their_text_are_rejected(tmp_path: Path) -> None:
     text = "time,exceeded-duration\n" + "2026-12-01T10:00:00Z,700ms\n" * 5
     log = write(tmp_path / "log", f"{text}2026-12-01T10:00:00Z a etcd[1]: ready")
     with pytest.raises(InputError, match="5 lines about stalls"):
         read_cluster([log])
 
 
-def test_stalls_without_times_are_refused(tmp_path: Path) -> None:
+def test_stalls_without_times_are_rejected(tmp_path: Path) -> None:
     log = write(tmp_path / "log", lines(lambda _, text: text))
     with pytest.raises(
         InputError, match=r"5 lines about stalls .* journalctl -u etcd -o short-iso"
@@ -428,7 +428,7 @@ def test_other_slow_requests_are_no_stalls(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("width", [50, 72, 90, 110])
 @pytest.mark.parametrize("end", [">\n", "\n"], ids=["a pager", "wrapped"])
-def test_lines_that_were_cut_off_are_refused(width: int, end: str, tmp_path: Path) -> None:
+def test_lines_that_were_cut_off_are_rejected(width: int, end: str, tmp_path: Path) -> None:
     start = "Dec 01 10:00:00 a etcd[1469]: "
     text = "".join(f"{start}{json.dumps(one)}\n" for one in 2 * ENTRIES)
     parts = [[x[i : i + width] for i in range(0, len(x), width)] for x in text.splitlines()]

@@ -269,7 +269,7 @@ def server(respond: Responder, tls: ssl.SSLContext | None = None) -> Iterator[st
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_bad_responses_are_refused(name: str) -> None:
+def test_bad_responses_are_rejected(name: str) -> None:
     respond, problem = BAD[name]
     with server(respond) as address, pytest.raises(InputError) as caught:
         read_cluster(prometheus=f"http://admin:{PASSWORD}@{address}")
@@ -352,7 +352,7 @@ def test_a_slow_server_causes_a_timeout_error(monkeypatch: pytest.MonkeyPatch) -
             read_cluster(prometheus=address)
 
 
-def test_a_refused_connection_is_an_error() -> None:
+def test_a_rejected_connection_is_an_error() -> None:
     address = f"http://admin:{PASSWORD}@127.0.0.1:{free_port()}"
     done = command("tune", "--prometheus", address)
     assert (done.returncode, done.stdout) == (2, "")
@@ -361,7 +361,7 @@ def test_a_refused_connection_is_an_error() -> None:
 
 
 @pytest.mark.parametrize("address", ["localhost:9090", "ftp://127.0.0.1", "http://", "http://[::1"])
-def test_an_invalid_address_is_refused(address: str) -> None:
+def test_an_invalid_address_is_rejected(address: str) -> None:
     with pytest.raises(InputError, match="must be the address of a Prometheus"):
         read_cluster(prometheus=address)
 

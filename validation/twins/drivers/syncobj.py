@@ -71,7 +71,7 @@ class Cluster:
     def act(self, do: str, server_id: int, peer: int) -> None:
         server = self.servers[server_id]
         match do:
-            case "cut" | "mend":
+            case "cut" | "reconnect":
                 self.cuts[server_id, peer] += 1 if do == "cut" else -1
             case "crash":
                 server.is_down = True

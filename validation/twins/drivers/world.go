@@ -54,7 +54,7 @@ func newWorld(clock Clock, act func(do string, server int)) *World {
 			switch link := [2]int{action.Server, action.Peer}; action.Do {
 			case "cut":
 				w.cuts[link]++
-			case "mend":
+			case "reconnect":
 				w.cuts[link]--
 			default:
 				act(action.Do, action.Server)

@@ -2,8 +2,8 @@
 
     pip install simpy && python bench/speed.py --save
 
-prints a table, and writes it into docs/background/performance.md, with its picture. It also renews
-the README's figures. All programs take turns, as the speed of a machine drifts; the table has the
+prints a table, and writes it into docs/background/performance.md, with its plot. It also updates
+the README's speeds. All programs take turns, as the speed of a machine drifts; the table has the
 medians. It needs a C compiler.
 """
 
@@ -33,8 +33,8 @@ from raftfast.scenarios import preset
 
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
 README = BENCH.parent / "README.md"
-PICTURE = DOCUMENT.parents[1] / "images" / "speed.svg"
-FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
+PLOT = DOCUMENT.parents[1] / "images" / "speed.svg"
+TABLE = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
@@ -45,8 +45,8 @@ FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
 def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     """The full sizes, and other ways to simulate their first election. `folder` gets a program."""
 
-    def model(size: int, *words: str | Path) -> Workload:
-        return program([*map(str, words), str(size)], read=time_of_model)._replace(size=size)
+    def model(size: int, *arguments: str | Path) -> Workload:
+        return program([*map(str, arguments), str(size)], read=time_of_model)._replace(size=size)
 
     subprocess.run(["cc", "-O3", BENCH / "election.c", "-o", folder / "election"], check=True)
     first, *others = full_sizes(presets).items()
@@ -96,18 +96,16 @@ def headline(seconds: Mapping[str, float]) -> str:
     """The README's rows on speed."""
     first = next(iter(seconds.values()))
     return (
-        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million elections a "
-        "second, each a cold start of five servers, or "
-        f"{rounded(1e-6 / seconds['leader crash, etcd-3.5'])} million crashes of etcd's leader |\n"
-        f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 settings "
-        "of etcd (sizes, timeouts, latencies and loss), with 10,000 crashes each |\n"
-        f"| Speed relative to other programs | {rounded(seconds[IN_C] / first)} times a "
-        f"hand-tuned event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy "
-        "model |\n"
-        "| Speed without a C compiler | The same source runs as plain Python with the same "
-        f"results. It takes {rounded(seconds[INTERPRETED] / first)} times as long for those "
-        f"elections, and {rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times as long for "
-        "etcd under a fault. |\n"
+        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million five-server cold "
+        f"starts or {rounded(1e-6 / seconds['leader crash, etcd-3.5'])} million etcd failovers "
+        "per second |\n"
+        f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 etcd "
+        "configurations, 10,000 crashes each |\n"
+        f"| Speed against other simulators | {rounded(seconds[IN_C] / first)} times as fast as "
+        f"hand-tuned C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
+        "| Speed without a C compiler | Same results, "
+        f"{rounded(seconds[INTERPRETED] / first)} times slower "
+        f"({rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times for etcd under a fault) |\n"
     )
 
 
@@ -125,11 +123,11 @@ def draw(rates: Mapping[str, float]) -> None:
     axes.set_xlabel("logarithmic scale; orange: other ways to simulate the first election")
     axes.tick_params(axis="x", which="both", length=0, labelbottom=False)
     axes.grid(visible=False)
-    write(figure, PICTURE)
+    write(figure, PLOT)
 
 
 def _processor() -> str:
-    """The name of the processor, if the system tells it, and the vector path that lanes take."""
+    """The name of the processor, if the system reports it, and the vector path that lanes take."""
     facts = Path("/proc/cpuinfo")
     name = re.search(r"model name\s*: (.+)", facts.read_text("utf-8")) if facts.exists() else None
     return f"{name[1] if name else platform.machine()} (vector path {engine.vector_path()})"
@@ -144,7 +142,7 @@ def main() -> None:
     )
     parser.add_argument("--presets", action="store_true", help="leader crashes of all presets")
     parser.add_argument("--rounds", type=int, default=7, metavar="N")
-    parser.add_argument("--save", action="store_true", help="renew the figures in the documents")
+    parser.add_argument("--save", action="store_true", help="update the speeds in the documents")
     options = parser.parse_args()
     if options.save and options.only:
         parser.error("--save needs all rows; leave out --only")
@@ -162,7 +160,7 @@ def main() -> None:
             [f"{how}, in {time.strftime('%B %Y')}:", "", *table(chosen, gate, False), ""]
         )
         README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
-        DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
+        DOCUMENT.write_text(TABLE.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
         draw({name: 1 / now[name] for name in reversed(chosen) if chosen[name].size > 1})
 
 

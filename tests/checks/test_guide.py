@@ -53,11 +53,8 @@ EXPECTED = {
         "test[changed] 1.00 s 1.30 s +30.0 % breached test[removed] 1.00 s removed "
         "test[added] 1.00 s new test[kept] 1.02 s 1.04 s +2.0 % ok",
     ),
-    "A criterion suite": (
-        3,
-        "threads.2 1.00 s 1.30 s +30.0 % breached threads.1 1.02 s 1.04 s +2.0 % ok",
-    ),
     "Measured elections": (0, "Nothing changed in 2 scenarios"),
+    "criterion": (3, "threads.2 1.00 s 1.30 s +30.0 % breached threads.1 1.02 s 1.04 s +2.0 % ok"),
 }
 """The exit code of each section's script, and a part of its output."""
 
@@ -100,6 +97,7 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
     monkeypatch.chdir(tmp_path / "runner")
 
     guide = (ROOT / "docs/guides/checks-in-ci.md").read_text("utf-8")
+    guide += (ROOT / "docs/reference/formats.md").read_text("utf-8")  # It has criterion's script.
     session = Session()
     followed = []
     for block in BLOCK.finditer(guide):

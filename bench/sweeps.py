@@ -36,7 +36,7 @@ def main() -> None:
     if options.points < 100 or options.points % 50:
         parser.error("--points must be a multiple of 50, and at least 100")
     lines = [
-        f"| {options.points:,} points of {POINT_TRIALS} trials | time per point | serial share |",
+        f"| {options.points:,} points of {POINT_TRIALS} trials | time per point | serial fraction |",
         "| --- | --: | --: |",
     ]
     kinds = {name: program(SWEEP, x, time_of_sweep) for name, x in sweeps(options.points).items()}

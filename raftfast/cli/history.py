@@ -37,7 +37,7 @@ _CHECKS = "raftfast.toml"
     metavar="FILE",
     help=(
         "Show the metrics that have a threshold in this check file. For a code benchmark, a step "
-        "change counts only if it breaches that threshold.  [default: {_CHECKS}]"
+        f"change counts only if it breaches that threshold.  [default: {_CHECKS}]"
     ),
 )
 @click.option(

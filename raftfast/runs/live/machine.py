@@ -104,8 +104,9 @@ class Raft:
     """One server of a cluster that elects a leader.
 
     Pass each incoming message to `receive`, and call `on_timeout` at `deadline_ns`. Both methods
-    return a `Ready` with the work that you must then do. Messages may be lost, delayed, duplicated
-    and reordered. All servers of the cluster vote.
+    return a `Ready` with the work that you must then do. If its `must_persist` is true, write
+    `term` and `voted_for` to disk before you send its `messages`. Messages may be lost, delayed,
+    duplicated and reordered. All servers of the cluster vote.
 
     Args:
         server: The id of this server, from 0 to `nodes` - 1.

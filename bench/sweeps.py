@@ -35,8 +35,9 @@ def main() -> None:
     options = parser.parse_args()
     if options.points < 100 or options.points % 50:
         parser.error("--points must be a multiple of 50, and at least 100")
+    size = f"{options.points:,} points of {POINT_TRIALS} trials"
     lines = [
-        f"| {options.points:,} points of {POINT_TRIALS} trials | time per point | serial fraction |",
+        f"| {size} | time per point | serial fraction |",
         "| --- | --: | --: |",
     ]
     kinds = {name: program(SWEEP, x, time_of_sweep) for name, x in sweeps(options.points).items()}

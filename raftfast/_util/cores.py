@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from ..errors import InputError
 from .cgroups import folders, kernel_text
-from .interrupts import in_threads
+from .interrupts import run_in_threads
 
 Task = TypeVar("Task")
 Returned = TypeVar("Returned")
@@ -77,5 +77,5 @@ def map_on_cores(
                 return
             outcomes[number] = work(task)
 
-    in_threads([take_tasks] * count, stop=waiting.clear)
+    run_in_threads([take_tasks] * count, stop=waiting.clear)
     return [outcomes[number] for number in range(len(tasks))]

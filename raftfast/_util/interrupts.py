@@ -64,7 +64,7 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
     return thread.result()
 
 
-def in_threads(
+def run_in_threads(
     works: Sequence[Callable[[], T]],
     stop: Callable[[], None],
     poll: Callable[[], None] = lambda: None,
@@ -121,7 +121,7 @@ def recorded_interrupts(*, defer: bool = False) -> Iterator[list[KeyboardInterru
         raise interrupts[0]
 
 
-def end_with_parent(stop: Callable[[], None]) -> None:
+def exit_with_parent(stop: Callable[[], None]) -> None:
     """Make this worker process exit soon after SIGTERM or after its parent dies.
 
     On SIGTERM, a background thread calls `stop` and ends the process one second later, which gives

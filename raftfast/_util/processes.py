@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ..errors import RunError
 from . import cores, main_script
-from .interrupts import end_with_parent
+from .interrupts import exit_with_parent
 
 if TYPE_CHECKING:
     from multiprocessing.synchronize import Semaphore
@@ -263,7 +263,7 @@ def _open(sent: object, shared: tuple[object, ...], stops: Semaphore) -> None:
         # Raise the signal here, because on Windows an external SIGTERM kills immediately.
         signal.raise_signal(signal.SIGTERM)
 
-    end_with_parent(stop)
+    exit_with_parent(stop)
     threading.Thread(target=await_stop, daemon=True).start()
     if hasattr(_work, "start"):
         _work.start(*shared)

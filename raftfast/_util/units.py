@@ -159,7 +159,7 @@ def split_rate(text: str) -> tuple[str, float] | None:
     return (match[1], period_ms) if match and period_ms else None
 
 
-def whole(value: Any) -> Any:
+def int_if_whole(value: Any) -> Any:
     """Convert a float to an int if it is a whole number, and return other values unchanged.
 
     Rounding errors are tolerated, so 16.1 * 1000 becomes 16100.

@@ -21,10 +21,10 @@ def number(value: float, digits: int = 3) -> str:
     return f"{value:.0f}" if abs(value) >= 10**digits - 0.5 else f"{value:.{digits}g}"
 
 
-def typed(value: Any) -> Any:
+def round_as_typed(value: Any) -> Any:
     """Round a value that a program chose, such as 150.684807046, as a person would type it."""
     if isinstance(value, list | tuple):
-        return [typed(part) for part in value]
+        return [round_as_typed(part) for part in value]
     if isinstance(value, float) and float(f"{value:.6g}") != value:
         return round(value) if 100 <= abs(value) < math.inf else float(f"{value:.3g}")
     return value

@@ -91,7 +91,7 @@ def joined_versions(files: Sequence[Version]) -> list[Version]:
     return versions
 
 
-def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
+def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
     """Convert a trend over the `joined_versions` to a trend with a point for each file."""
     spans = _spans(files)
 

@@ -12,7 +12,7 @@ from .._util.error_messages import listed, show
 from ..comparisons.election_files import match_benchmarks
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, Notice
-from ..readers.benchmark_times import selected
+from ..readers.benchmark_times import selected_benchmarks
 from ..scenarios import builtin
 from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
@@ -136,12 +136,12 @@ def pair_benchmarks(
     (stored, now), guesses = match_benchmarks([baseline.elections(), elections])
     pairs = _benchmark_pairs(baseline, stored, now, changed=allow_changed)
     before = {new: stored[old] for new, old in pairs.items()}
-    expected = _expected(stored, now, columns) - set(pairs.values())
+    expected = _expected_benchmarks(stored, now, columns) - set(pairs.values())
     removed = {name: times for name, times in stored.items() if name in expected}
     return Pairing(now, before, removed, guesses)
 
 
-def _expected(
+def _expected_benchmarks(
     stored: Mapping[str, Elections], now: Mapping[str, Elections], columns: Sequence[str]
 ) -> set[str]:
     """Return the benchmarks of the baseline that the measured files should have."""
@@ -149,7 +149,9 @@ def _expected(
     metrics = dict.fromkeys(method.column for method in methods if method.tool)
     if not columns or not metrics:
         return set(stored)
-    return {name for column in columns for name in selected(column, [*stored, *now], metrics)}
+    return {
+        name for column in columns for name in selected_benchmarks(column, [*stored, *now], metrics)
+    }
 
 
 def _benchmark_pairs(

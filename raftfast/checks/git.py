@@ -101,7 +101,7 @@ def subfolder() -> str:
         return ""
 
 
-def resolved(name: str) -> str:
+def resolve_path(name: str) -> str:
     """Return the name of the file to read for REVISION:PATH, with a notice if that is not obvious.
 
     Git resolves PATH from the repository root, but users may mean the current folder.

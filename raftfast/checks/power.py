@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ..comparisons.elections import CHANGES
-from ..comparisons.metrics import AGAINST, is_rate, unrestricted_name
+from ..comparisons.metrics import PAIRWISE_METRICS, is_rate, unrestricted_name
 from ..statistics.metric import Metric
 from .result import CheckResult
 from .thresholds import (
@@ -125,7 +125,7 @@ def slowdown_results_by_column(results: Sequence[CheckResult]) -> dict[str, list
     """Group the results of slowdown thresholds by their measurement, such as election_ms."""
     groups: dict[str, list[CheckResult]] = {}
     for result in results:
-        if result.metric in (*AGAINST, THROUGHPUT, ALL) or is_rate(result.metric):
+        if result.metric in (*PAIRWISE_METRICS, THROUGHPUT, ALL) or is_rate(result.metric):
             continue
         if result.threshold and limits_slowdown(result.threshold) and result.status != UNCHECKED:
             column = Metric.of(result.metric).column

@@ -9,8 +9,8 @@ from enum import Enum
 from .._util.pickles import with_defaults
 from .._util.wording import at_least, decimals, fitting_unit, number, number_text, signed
 from ..comparisons.benchmark_runs import short_metric
-from ..comparisons.metrics import AGAINST, is_rate
-from ..comparisons.verdicts import detectable, rounded
+from ..comparisons.metrics import PAIRWISE_METRICS, is_rate
+from ..comparisons.verdicts import detectable, round_up_trials
 from ..statistics.differences import UNKNOWN, Ends
 from ..statistics.metric import Metric
 from .thresholds import (
@@ -128,7 +128,7 @@ class CheckResult:
         if more is None or more > _TRIALS_MAX:
             return replace(self, status=UNDECIDED, words=self._sensitivity(factor))
         also = ", in the baseline too," if self.reference is not None else ""
-        message = f"about {rounded(more):,} more {self.counted}{also} would settle it"
+        message = f"about {round_up_trials(more):,} more {self.counted}{also} would settle it"
         return replace(self, status=UNDECIDED, words=message, more_trials=more)
 
     def could_show_doubling(self, factor: float, level: float) -> bool:
@@ -154,7 +154,7 @@ class CheckResult:
         evidence = self.evidence
         estimate = evidence.estimate
         low, high = evidence.ends
-        if self.reference is None or estimate is None or self.metric in AGAINST:
+        if self.reference is None or estimate is None or self.metric in PAIRWISE_METRICS:
             return ""
         has_upper_bound = evidence.high is not None
         if evidence.high is not None:

@@ -9,11 +9,11 @@ from itertools import pairwise
 
 import numpy as np
 
-from ..comparisons.metrics import AGAINST, unrestricted_name
+from ..comparisons.metrics import PAIRWISE_METRICS, unrestricted_name
 from ..comparisons.sides import TwoSides
 from ..statistics.censoring import limit_ms
 from ..statistics.columns import COLUMNS
-from ..statistics.differences import UNKNOWN, Difference, unchanged
+from ..statistics.differences import UNKNOWN, Difference, zero_difference
 from ..statistics.estimate import Estimate
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z
@@ -51,7 +51,7 @@ def scenario_trends(
         if not points:
             continue
         first, last = points[0].version, points[-1].version
-        total: Difference | None = unchanged(estimates[first].value)
+        total: Difference | None = zero_difference(estimates[first].value)
         if not records[last].repeats(records[first]):
             total = TwoSides(whole(first).side(), whole(last).side(), paired=False).find(metric)
         steps, is_drift = _steps(points, _ALPHA / len(metrics))
@@ -86,7 +86,7 @@ def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Es
     lacks_interval = stored.ends == UNKNOWN and metric.statistic not in WITHOUT_INTERVAL
     is_complete = stored.value is not None and not lacks_interval
     is_in_histograms = metric.column in COLUMNS or metric.can_be_open
-    if is_complete or metric.name in AGAINST or not is_in_histograms:
+    if is_complete or metric.name in PAIRWISE_METRICS or not is_in_histograms:
         return stored
     mean = record.stored(Metric.of(unrestricted_name(metric.name)))
     if metric.statistic == "restricted_mean" and mean.value is not None:

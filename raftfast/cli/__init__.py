@@ -78,7 +78,7 @@ class _Group(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args[0] not in _COMMANDS and not ctx.resilient_parsing:
             raise click.UsageError(usage.unknown_command(args[0], list(_COMMANDS)), ctx)
-        if problem := usage.long_dash(args):
+        if problem := usage.unicode_dash_error(args):
             raise click.UsageError(problem, ctx)
         args = ["--format=json" if word == "--json" else word for word in args]
         ctx.meta[TYPED] = args[1:]
@@ -133,7 +133,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
                 sys.stdout.flush()
     except click.UsageError as error:
         words = sys.argv[1:] if arguments is None else arguments
-        code = _write_error(usage.line(error, words), error.exit_code)
+        code = _write_error(usage.usage_error_line(error, words), error.exit_code)
     except click.exceptions.Exit as exit_request:
         code = exit_request.exit_code
     except (click.Abort, KeyboardInterrupt):

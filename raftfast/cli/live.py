@@ -7,7 +7,7 @@ import click
 from .._util.wording import joined
 from ..errors import RunError
 from .option_types import seconds
-from .options import combined, examples, seed_option
+from .options import combine_options, examples, seed_option
 from .scenario_options import (
     ScenarioSource,
     builtin_option,
@@ -29,7 +29,7 @@ _DEFAULTS = {"name": "live", "nodes": 3, "heartbeat": "election.low/3"}
     short_help="Run servers in real time and log their elections.",
     epilog=examples("raftfast live --kill-leader-every 2s", "raftfast live --preset gist-2015"),
 )
-@combined(
+@combine_options(
     "source",
     ScenarioSource,
     click.argument("path", required=False, metavar="[SCENARIO.toml]"),

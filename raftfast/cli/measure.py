@@ -12,8 +12,8 @@ from ..errors import InputError
 from ..output.formats import FORMATS
 from .help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
 from .invocation import is_given
-from .messages import advise, tell
-from .option_types import OUTPUT, lengths_ms, quantity, whole
+from .messages import advise, print_message
+from .option_types import OUTPUT, integer_parser, lengths_ms, quantity
 from .options import band_option, examples, format_option, progress_option, quiet_option
 from .output import plot_options, show
 from .usage import MEASURE_THEN_CHECK
@@ -76,14 +76,14 @@ def _loss(text: str) -> float:
     "-n",
     "--trials",
     "failovers",
-    type=whole(1, 10**6),
+    type=integer_parser(1, 10**6),
     metavar="N",
     help="Number of failovers of each variant, or of each round of --suite.  [default: 50, or 20 "
     "at first with --until]",
 )
 @click.option(
     "--servers",
-    type=whole(1, 99),
+    type=integer_parser(1, 99),
     default=3,
     show_default=True,
     metavar="N",
@@ -91,7 +91,7 @@ def _loss(text: str) -> float:
 )
 @click.option(
     "--clusters",
-    type=whole(1, 100),
+    type=integer_parser(1, 100),
     metavar="N",
     help="Number of clusters of each variant that run side by side.  [default: 1, or 8 with "
     "--suite]",
@@ -163,7 +163,7 @@ def _loss(text: str) -> float:
 )
 @click.option(
     "--max-trials",
-    type=whole(1, 10**6),
+    type=integer_parser(1, 10**6),
     metavar="N",
     help="Maximum number of failovers of each variant with --until.  [default: 1000]",
 )
@@ -246,7 +246,7 @@ def command(
     """
     from ..harness.api import MeasurementInterrupted, measure
     from ..harness.verdicts import SuiteResult
-    from .progress import reporting
+    from .progress import progress_reporter
 
     if is_given("band") and len(systems) == 1 and not vary:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
@@ -268,7 +268,7 @@ def command(
         "strict": strict and options["suite"],
     }
     is_partial = False
-    with reporting(0, "stalls" if options["stall_ms"] else "faults") as progress:
+    with progress_reporter(0, "stalls" if options["stall_ms"] else "faults") as progress:
         try:
             measured = measure(*systems, trials=failovers, progress=progress, **options)
         except MeasurementInterrupted as interrupt:
@@ -325,7 +325,7 @@ def _show_fault(
 def _exit_if_failed(exit_code: int, breached: Sequence[str]) -> None:
     if exit_code:
         names = ", ".join(dict.fromkeys(breached))
-        tell(f"breached: {names}" if names else "the check is incomplete")
+        print_message(f"breached: {names}" if names else "the check is incomplete")
         raise click.exceptions.Exit(exit_code)
 
 

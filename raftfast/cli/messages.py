@@ -8,12 +8,12 @@ import click
 
 from .._util.printable import in_line, without_commands
 from ..readers.reading import brief_lines, merge_readings, readings
-from .invocation import asked
+from .invocation import kept_value
 
 _READINGS_REPORTED = "raftfast.readings_reported"
 
 
-def tell(first: str, *others: str) -> None:
+def print_message(first: str, *others: str) -> None:
     """Write a message to stderr, with control characters escaped."""
     lines = [in_line(line) for line in (f"raftfast: {first}", *others)]
     click.echo(without_commands("\n".join(lines)), err=True)
@@ -21,8 +21,8 @@ def tell(first: str, *others: str) -> None:
 
 def advise(text: str) -> None:
     """Write advice to stderr, unless the command was given -q."""
-    if not asked("quiet"):
-        tell(text)
+    if not kept_value("quiet"):
+        print_message(text)
 
 
 def advise_readings() -> None:

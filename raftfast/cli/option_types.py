@@ -15,10 +15,10 @@ from .._util.units import (
     DAY_MS,
     TIMES_MS,
     ambiguous,
+    int_if_whole as as_whole,
     parse,
     split,
     split_rate,
-    whole as as_whole,
     with_common_unit,
 )
 from ..errors import InputError
@@ -54,7 +54,7 @@ def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) ->
         raise click.BadParameter(error.problem) from None
 
 
-def whole(low: int, high: int) -> Callable[[str], int]:
+def integer_parser(low: int, high: int) -> Callable[[str], int]:
     """Return a parser for an integer from `low` to `high`. It also accepts 1e6 and 10k."""
 
     def convert(text: str) -> int:

@@ -12,7 +12,7 @@ from .._util.files import check_name, whole_file
 from .._util.wording import duration
 from ..errors import InputError
 from .help import OUTPUT_SECTION, LongCommand, heading
-from .invocation import asked, divert_prints
+from .invocation import divert_prints, kept_value
 from .messages import advise
 from .option_types import OUTPUT, percentage, rate
 from .options import RunOptions, examples, per_month, run_options, stall_options
@@ -163,7 +163,7 @@ def command(
     """
     from ..ranking.api import RankingInterrupted, rank
     from ..scenarios.keywords import expand_option_parameters
-    from .progress import reporting
+    from .progress import progress_reporter
 
     if stalls == "own" and stall_ms is not None:
         raise click.UsageError("--stalls own cannot be combined with --stall-ms")
@@ -183,7 +183,7 @@ def command(
         options["trials"] = run_args.trials
     try:
         # Show no time estimate, because the durations of fits vary a hundredfold.
-        with reporting(0, "fits", may_end_early=True) as progress:
+        with progress_reporter(0, "fits", may_end_early=True) as progress:
             board = rank(
                 base,
                 strategy,
@@ -196,7 +196,7 @@ def command(
                 seed=run_args.seed,
                 jobs=run_args.jobs,
                 progress=progress,
-                on_estimate=None if asked("quiet") else _report_estimate,
+                on_estimate=None if kept_value("quiet") else _report_estimate,
                 **options,
             )
     except RankingInterrupted as interrupt:

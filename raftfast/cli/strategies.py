@@ -42,10 +42,10 @@ _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from ..scenarios.named_strategies import named
+    from ..scenarios.named_strategies import all_strategies
     from ..scenarios.strategy_catalog import entries
 
-    words = list(named())
+    words = list(all_strategies())
     for entry in entries():
         words.append(entry.key)
         if isinstance(entry.value, str):

@@ -54,7 +54,7 @@ def _caveat_points(spec: Spec) -> list[int]:
     return sorted(points)
 
 
-def varied(spec: Spec) -> Iterator[Scenario]:
+def distinct_scenarios(spec: Spec) -> Iterator[Scenario]:
     """Yield the scenarios of a few points that differ in the tables on which shortcuts depend."""
     points = set(_caveat_points(spec))
     for table in ("timeouts", "protocol", "network", "node"):

@@ -12,7 +12,7 @@ from ..errors import RunError
 from ..output import formats
 from .help import LongCommand, heading
 from .messages import advise
-from .option_types import whole
+from .option_types import integer_parser
 from .options import RunOptions, examples, run_options
 from .output import plot_options, show
 from .run import simulate
@@ -25,7 +25,7 @@ def _trial(text: str) -> int | str:
     if text == _WORST:
         return text
     try:
-        return whole(0, INT64_MAX)(text)
+        return integer_parser(0, INT64_MAX)(text)
     except click.BadParameter as error:
         raise click.BadParameter(f'{error.message}, or "{_WORST}"') from None
 

@@ -54,7 +54,7 @@ _OPTION_SYNONYMS = {
 """The names that other tools use for some options."""
 
 
-def line(error: click.UsageError, words: Sequence[str]) -> str:
+def usage_error_line(error: click.UsageError, words: Sequence[str]) -> str:
     """Return the message for a usage error, in the form "command: option: problem; hint"."""
     # Click sets no context if an option lacks its value.
     command = error.ctx.command_path if error.ctx else " ".join([_NAME, *words[:1]])
@@ -75,7 +75,7 @@ def unknown_command(name: str, commands: Sequence[str]) -> str:
     return f"{name}: unknown command; {hint(name, commands, otherwise)}"
 
 
-def long_dash(words: Sequence[str]) -> str | None:
+def unicode_dash_error(words: Sequence[str]) -> str | None:
     """Return an error message if an option begins with a typographic dash, and otherwise None."""
     for word in words:
         if re.match("[\u2012-\u2015\u2212][a-z]", word):

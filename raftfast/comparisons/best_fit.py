@@ -22,7 +22,7 @@ from ..scenarios.scenario import Scenario
 from ..statistics.differences import Difference
 from .election_rows import compare_benchmarks
 from .elections import Elections, elections
-from .files import grouped
+from .files import join_groups
 from .fit import (
     MeasuredComparison,
     compare_changes,
@@ -117,7 +117,7 @@ class Fitter:
         for part in parts:
             measured_side = part.sides[1]
             sides[measured_side.name, ""] = measured_side
-        compared = grouped("scenario", names, parts)
+        compared = join_groups("scenario", names, parts)
         renamed = tuple(_renamed(pair, column) for pair in compared.pairs)
         return replace(compared, pairs=renamed, sides=tuple(sides.values()), fits=fits)
 

@@ -11,8 +11,8 @@ from ..statistics.differences import (
     Difference,
     bursty_rate_difference,
     count_difference,
-    unchanged,
     without_interval,
+    zero_difference,
 )
 from ..statistics.means import mean_difference, moment_difference
 from ..statistics.metric import Metric
@@ -36,7 +36,7 @@ def difference_between(
     if old is None or new is None:
         return without_interval(before.estimate(metric), after.estimate(metric))
     if old.mean == new.mean and old.squares == new.squares == 0:
-        return unchanged(old.mean)
+        return zero_difference(old.mean)
     return moment_difference(old, new, alpha=alpha, also_pooled=True)
 
 

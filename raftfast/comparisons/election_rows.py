@@ -30,7 +30,7 @@ from .result import Compared, PairwiseResult, Side
 
 CUT_OFF = "if each election without a leader counts as"
 CUT_OFF_ROUNDS = "if each failed round counts as"
-ASKED = ("election_ms",)
+DEFAULT_REQUEST = ("election_ms",)
 _MEDIANS = [f"{column}.p50" for column in ("election_ms", *LATER_TIMES)]
 _NO_VERDICT = 5
 
@@ -75,7 +75,7 @@ def compare_benchmarks(
         worst_first = tuple(sorted(rows, key=_rank))
         results[pair.benchmark].append(PairwiseResult(pair.name, {}, size, False, worst_first))
 
-    asked = ASKED + tuple(full_metric(metric) for metric in metrics)
+    asked = DEFAULT_REQUEST + tuple(full_metric(metric) for metric in metrics)
     compared = []
     for sides, reference, benchmark_pairs in zip(benchmarks, references, results, strict=True):
         reference_first = dict.fromkeys([reference, *sides])
@@ -111,7 +111,7 @@ def measured_metrics(extra: Sequence[str]) -> list[str]:
     """Return the usual metrics and the extra ones. Raises InputError if one is not measured."""
     extra = [full_metric(name) for name in extra]
     for name in extra:
-        if name not in ASKED and not is_measured(name):
+        if name not in DEFAULT_REQUEST and not is_measured(name):
             raise Origin("metrics").wrong(name, f"is not measured; use {MEASURED_EXAMPLES}")
     measured = [name for name in extra if is_measured(name)]
     return list(dict.fromkeys([*USUAL_METRICS, *measured]))

@@ -167,7 +167,7 @@ def _uniform(low: float, high: float) -> object:
     return low if low == high else {"uniform": [low, high]}
 
 
-def delayed(result: Result, delay_ms: float) -> Floats:
+def delayed_times(result: Result, delay_ms: float) -> Floats:
     """Return a run's primary metric for each trial, plus a constant delay."""
     return np.maximum(result.samples[result.scenario.stop.main_time] + delay_ms, 0.0)
 
@@ -175,7 +175,7 @@ def delayed(result: Result, delay_ms: float) -> Floats:
 def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Floats:
     """Return the times that `measure` would have recorded in a run with `experiment_keys`."""
     if result.scenario.stop.on != "duration":
-        return delayed(result, delay_ms)
+        return delayed_times(result, delay_ms)
     repair_ms = method.for_ms if method.fault == "outage" else 0.0
     outage_ms = result.samples["longest_outage_ms"]
     has_ended = outage_ms < result.scenario.stop.horizon_ms - _SETTLED_MS[1]

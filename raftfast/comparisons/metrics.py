@@ -8,11 +8,11 @@ from functools import cache
 
 from .._util.error_messages import Origin, hint
 from ..errors import InputError
-from ..statistics.columns import TIMES, UNDIGESTED
+from ..statistics.columns import EXCLUDED_FROM_DIGEST, TIMES
 from ..statistics.metric import Metric, full_metric
 from ..statistics.summary import METRICS, RATES
 
-Chosen = Callable[[str], bool]
+MetricFilter = Callable[[str], bool]
 """A function that takes the name of a metric and returns whether the user requested it."""
 
 QUANTILES = ("p50", "p99", "p99.9")
@@ -22,7 +22,7 @@ COUNTS = tuple(name for name in METRICS if name not in (*TIMES, "leader", "viola
 """The measurements that are counts. Comparisons use their means."""
 
 LEASE_COLUMNS = ("lost_leases", "leaseless_ms")
-ON_REQUEST = UNDIGESTED
+OPT_IN_COLUMNS = EXCLUDED_FROM_DIGEST
 """The measurements that are compared only if the user requests them.
 
 Every additional metric raises the corrected p-values of all metrics, and older results lack these
@@ -30,7 +30,7 @@ measurements. The primary metric is always compared, and so are lost leases if a
 lease.
 """
 
-AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
+PAIRWISE_METRICS = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
 """The metrics that relate two sides to each other, such as the hazard ratio.
 
 Neither side has its own value for such a metric. Each name maps to the value that the metric takes
@@ -59,7 +59,7 @@ def names() -> Sequence[str]:
     for name in TIMES:
         listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
         if name == "election_ms":
-            listed += AGAINST
+            listed += PAIRWISE_METRICS
     for name in COUNTS:
         listed += (f"{name}.{mean}" for mean in _MEANS)
     listed += (f"rate.{name}" for name in RATES)
@@ -87,7 +87,7 @@ def is_headline(metric: str, main_time: str) -> bool:
 
 @dataclass(frozen=True)
 class Named:
-    """A `Chosen` for the metrics that a user named. `extra` holds those that `names` lacks."""
+    """Selects the requested metrics. `extra` holds the non-standard ones, such as p99.99."""
 
     metrics: frozenset[str]
     extra: tuple[str, ...]
@@ -97,7 +97,7 @@ class Named:
         return metric in self.metrics or metric in self.extra
 
 
-def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
+def choose(asked: Sequence[str], *, key: str = "metrics") -> MetricFilter:
     """Return a function that selects the requested metrics.
 
     `asked` may contain metrics such as "election_ms.p99", groups such as "election_ms" or "rate",

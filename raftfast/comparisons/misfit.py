@@ -15,7 +15,7 @@ from .._util.array_types import Floats
 from .._util.progress import DetailedProgress
 from ..errors import InputError
 from ..runs.api import run
-from .fit import compare_measured, delayed
+from .fit import compare_measured, delayed_times
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -103,10 +103,10 @@ def explain(
         return None
     # Repeat the comparison exactly as the suggested command will.
     if best.kind == "delay":
-        simulated_ms = delayed(result, best.value)
+        simulated_ms = delayed_times(result, best.value)
     else:
         changed = result.scenario.overridden([best.override])
-        simulated_ms = delayed(run(changed, result.trials, result.seed, jobs), delay_ms)
+        simulated_ms = delayed_times(run(changed, result.trials, result.seed, jobs), delay_ms)
     fit = compare_measured(times_ms, simulated_ms, limit_ms=result.scenario.stop.limit_ms)
     if fit.p < _KS_P_MIN:
         return None
@@ -149,7 +149,7 @@ class _Changes:
                 yield self._simulated("size", size, f"cluster.nodes={size}")
 
     def delays(self) -> Iterator[_Candidate]:
-        simulated = np.sort(delayed(self.result, 0.0))
+        simulated = np.sort(delayed_times(self.result, 0.0))
         fractions = np.linspace(0.02, 0.7, 35)
         measured_quantiles = self.ascending[(fractions * self.ascending.size).astype(int)]
         simulated_quantiles = simulated[(fractions * simulated.size).astype(int)]
@@ -184,7 +184,7 @@ class _Changes:
         if scenario.stop.on in ("leader", "committed"):
             scenario = scenario.replace(**{"stop.limit_ms": limit_ms})
         result = run(scenario, self.trials, self.result.seed, self.jobs)
-        deviance = self._deviance(np.sort(delayed(result, self.delay_ms)))
+        deviance = self._deviance(np.sort(delayed_times(result, self.delay_ms)))
         return _Candidate(kind, value, override, deviance)
 
     def _counts(self, ascending: Floats) -> Floats:

@@ -340,7 +340,7 @@ Unjudged = tuple[str, Mapping[str, Any], Differences]
 """The name of a side, its group, and its differences from the reference."""
 
 
-def judged(
+def judge_sides(
     pairs: Sequence[Unjudged], band: float, correction: str, looks: int = 1
 ) -> tuple[PairwiseResult, ...]:
     """Give verdicts for several sides at once. See `judge` for the arguments."""

@@ -28,7 +28,15 @@ from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.rates import Tally, tally
 from ..statistics.summary import RATES, ascending, order
-from .metrics import COUNTS, LEASE_COLUMNS, ON_REQUEST, Chosen, Named, names, unrestricted_name
+from .metrics import (
+    COUNTS,
+    LEASE_COLUMNS,
+    OPT_IN_COLUMNS,
+    MetricFilter,
+    Named,
+    names,
+    unrestricted_name,
+)
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -229,7 +237,7 @@ class TwoSides:
         first, second = (not flags.all() for flags in self._censored)
         return first, second
 
-    def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
+    def metrics(self, chosen: MetricFilter | None = None) -> Iterator[tuple[str, Difference]]:
         """Yield the name and difference of each chosen metric: times, then counts, then rates.
 
         By default, all standard metrics are chosen. The hazard ratio is omitted unless some trials
@@ -250,11 +258,11 @@ class TwoSides:
             if None in difference.at_least or difference.testable or isinstance(chosen, Named):
                 yield metric, difference
 
-    def _is_chosen(self, metric: str, column: str, chosen: Chosen | None) -> bool:
+    def _is_chosen(self, metric: str, column: str, chosen: MetricFilter | None) -> bool:
         if chosen is None:
             if column == "lost_leases":
                 return self._have_leases
-            return column not in ON_REQUEST
+            return column not in OPT_IN_COLUMNS
         if not chosen(metric):
             return False
         if not isinstance(chosen, Named):
@@ -267,7 +275,7 @@ class TwoSides:
     def _is_censored(self, name: str) -> bool:
         return any(column.is_censored for column in self._restricted(name))
 
-    def _omits_outages(self, metric: str, chosen: Chosen | None) -> bool:
+    def _omits_outages(self, metric: str, chosen: MetricFilter | None) -> bool:
         """Return whether a metric of unavailable_ms is left out, as it repeats election_ms."""
         if isinstance(chosen, Named) and (metric in chosen.extra or self.both[0].stop.lasting_ms):
             return False
@@ -368,7 +376,7 @@ class TwoSides:
         first, second = both
         has_empty_side = first.is_empty or second.is_empty
         # A trial without an event is not beyond its deadline, but older results lack some columns.
-        is_unrecorded = has_empty_side and named.column in ON_REQUEST
+        is_unrecorded = has_empty_side and named.column in OPT_IN_COLUMNS
         if named.over_ms is not None and not is_unrecorded:
             return self._fraction_over(named, named.over_ms, first, second)
         if has_empty_side:

@@ -10,7 +10,7 @@ from typing import Any
 from .. import callbacks
 from .._util.error_messages import suggestion
 from ..scenarios import preset
-from ..scenarios.named_strategies import CODE_FILE, named
+from ..scenarios.named_strategies import CODE_FILE, all_strategies
 
 _FORMULA = re.compile(r"(?!.*\.[a-z]+$).*(?:[*+(]|_ms\b(?!=))", re.S)
 
@@ -27,13 +27,15 @@ def is_strategy(side: object) -> bool:
     if os.path.isfile(side) or side.endswith((".toml", ".csv")):
         return False
     if os.path.isdir(side):
-        return side in ("all", *named())
-    known_names = [*preset.names(), *preset.SHORT_NAMES, *named()]
+        return side in ("all", *all_strategies())
+    known_names = [*preset.names(), *preset.SHORT_NAMES, *all_strategies()]
     nearest = suggestion(side, known_names)
-    return side == "all" or nearest in named() or bool(_FORMULA.match(side))
+    return side == "all" or nearest in all_strategies() or bool(_FORMULA.match(side))
 
 
-def listed(strategies: Iterable[Any], *, is_alone: bool, has_strategy: bool) -> list[Any]:
+def strategies_to_run(
+    strategies: Iterable[Any], *, is_alone: bool, has_strategy: bool
+) -> list[Any]:
     """Return the strategies to simulate, with None for the unchanged scenario as the reference.
 
     A single strategy needs that reference if its scenario `is_alone`. Several strategies get it if
@@ -41,7 +43,7 @@ def listed(strategies: Iterable[Any], *, is_alone: bool, has_strategy: bool) -> 
     """
     distinct: list[Any] = []
     for item in strategies:
-        expanded = named() if item == "all" else [item]
+        expanded = all_strategies() if item == "all" else [item]
         for strategy in expanded:
             if strategy not in distinct:
                 distinct.append(strategy)

@@ -34,7 +34,15 @@ from ..statistics.metric import full_metric
 from ..sweeps.specs.axes import canonical
 from . import metrics as metric_names
 from .metric_rows import BAND, Comparison, Differences, Trials, find
-from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
+from .result import (
+    Compared,
+    PairwiseResult,
+    Side,
+    Unjudged,
+    check_options,
+    check_stops,
+    judge_sides,
+)
 from .sides import HistogramColumns
 from .verdicts import excludes_zero
 from .winner import GROUPS_MAX, find_tied_sides
@@ -148,7 +156,7 @@ def compare_points(
                 progress(groups_done_after[len(unjudged)], len(comparable))
     pairs = tuple(
         replace(pair, inapplicable=names)
-        for pair, names in zip(judged(unjudged, band, correction), inapplicable, strict=True)
+        for pair, names in zip(judge_sides(unjudged, band, correction), inapplicable, strict=True)
     )
     if not any(pair.rows for pair in pairs):
         raise metric_names.no_metrics_error(metrics)
@@ -281,7 +289,7 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
 
 
 def _compare_block(
-    chosen: metric_names.Chosen | None, pairs: Sequence[_Pair]
+    chosen: metric_names.MetricFilter | None, pairs: Sequence[_Pair]
 ) -> list[tuple[Side, Side, Differences]]:
     compared = []
     for _, same in groupby(pairs, key=lambda pair: pair[0].whole.point):
@@ -342,7 +350,7 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
         other_elects = any(pair.have_leaders[1] for pair in pairs)
         have_leaders = reference_elects, other_elects
         unjudged.append((name, {}, Differences(trials, paired, means, have_leaders, identical)))
-    return judged(unjudged, compared.band, compared.correction)
+    return judge_sides(unjudged, compared.band, compared.correction)
 
 
 def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
@@ -352,7 +360,7 @@ def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
         by_metric.setdefault(metric_names.unrestricted_name(row.metric), []).append(row)
     for metric_rows in by_metric.values():
         metric = max((row.metric for row in metric_rows), key=len)
-        if metric not in metric_names.AGAINST:
+        if metric not in metric_names.PAIRWISE_METRICS:
             yield metric, _mean(metric_rows)
 
 

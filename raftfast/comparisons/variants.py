@@ -28,7 +28,7 @@ from ..scenarios.short_keys import full_key, short_name
 from ..scenarios.source import Source
 from ..sweeps.specs.axes import Axis
 from ..sweeps.storage.database import is_database
-from .strategies import is_strategy, listed
+from .strategies import is_strategy, strategies_to_run
 from .sweep_points import command_line_value
 
 _VARIANTS_MAX = 10_000
@@ -81,7 +81,9 @@ def build_sides(
     if positional or strategies:
         is_alone = len(bases) < 2 and not axes
         has_strategy = _has_strategy(bases, common)
-        chosen = listed([*positional, *strategies], is_alone=is_alone, has_strategy=has_strategy)
+        chosen = strategies_to_run(
+            [*positional, *strategies], is_alone=is_alone, has_strategy=has_strategy
+        )
         if len(chosen) == 1:
             common = replace(common, strategy=chosen[0])
         else:

@@ -120,7 +120,7 @@ def detectable(estimate: float | None, interval: Ends, factor: float = 1.0) -> f
     return rise or None
 
 
-def rounded(trials: int) -> int:
+def round_up_trials(trials: int) -> int:
     """Round a number of trials up to two significant digits, as fewer might not be enough."""
     step: int = 10 ** max(0, len(str(trials)) - 2)
     return -(-trials // step) * step
@@ -192,7 +192,7 @@ _SPECIAL = {"faster": _faster_phrase, "hazard_ratio": _hazard_phrase}
 
 def _undecided_phrase(metric: str, difference: Difference, more: int | None) -> str:
     if more is not None:
-        return f"undecided: about {rounded(more):,} more trials would settle it"
+        return f"undecided: about {round_up_trials(more):,} more trials would settle it"
     if is_rate(metric) and difference.value == difference.reference == 0:
         return f"undecided: none on either side, at most {percent(difference.ci95[1])} apart"
     statistic = Metric.of(metric).statistic

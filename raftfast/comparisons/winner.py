@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from ..statistics.differences import ALPHA
 from ..statistics.metric import Metric
 from .metric_rows import Comparison, Differences, judge
-from .metrics import AGAINST, unrestricted_name
+from .metrics import PAIRWISE_METRICS, unrestricted_name
 from .result import Compared, PairwiseResult, by_metric
 from .sides import Trials, TwoSides
 
@@ -52,7 +52,7 @@ def find_tied_sides(
     so the order of the sides does not matter.
     """
     shown = by_metric(compared.shown_rows(pair) for pair in pairs)
-    metrics = [metric for metric in shown if metric not in AGAINST]
+    metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
     count = len({unrestricted_name(metric) for metric in metrics})
     return {
         metric: _ties(compared, sides, metric, side_costs(pairs, metric), count)

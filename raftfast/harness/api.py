@@ -21,9 +21,16 @@ from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
 from ..errors import InputError, Interrupted, RunError
-from .arguments import PROCESSES_MAX, build_method, load_variants, round_sizes, whole, with_network
+from .arguments import (
+    PROCESSES_MAX,
+    build_method,
+    check_integer,
+    load_variants,
+    round_sizes,
+    with_network,
+)
 from .cluster import SafetyError
-from .session import Session, WorseVariantError, unmeasured
+from .session import Session, WorseVariantError, unmeasured_variants
 from .suite import CLUSTERS, SuiteRun
 from .times_file import writing
 from .verdicts import EXIT_BREACHED, GateRules, SuiteResult
@@ -169,13 +176,13 @@ def measure(
     if clusters is None:
         clusters_max = PROCESSES_MAX // (servers * len(systems_by_name))
         clusters = max(1, min(CLUSTERS, clusters_max)) if suite else 1
-    clusters = min(whole(clusters, "--clusters", 1), sizes[-1])
+    clusters = min(check_integer(clusters, "--clusters", 1), sizes[-1])
     if (count := servers * clusters * len(systems_by_name)) > PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {PROCESSES_MAX}"
         raise InputError(problem, key="--clusters")
     folder = None if logs is None else Path(logs).absolute()
     try:
-        variants = unmeasured(systems_by_name, method)
+        variants = unmeasured_variants(systems_by_name, method)
         if suite:
             words = _command(systems, variables or {}, vary or {}, servers, clusters)
             result = SuiteResult(variants, rules, words)

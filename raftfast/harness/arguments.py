@@ -60,12 +60,12 @@ def round_sizes(
     if until is None:
         if max_trials is not None:
             raise InputError("needs --until decided", key="--max-trials")
-        return [whole(TRIALS if trials is None else trials, "--trials", 1)]
+        return [check_integer(TRIALS if trials is None else trials, "--trials", 1)]
     if variants < 2:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--until")
     if trials is None:
         trials = FIRST_LOOK if max_trials is None else min(FIRST_LOOK, max_trials)
-    first = whole(trials, "--trials", 1)
+    first = check_integer(trials, "--trials", 1)
     return looks(first, max(MAX_TRIALS, first) if max_trials is None else max_trials)
 
 
@@ -91,7 +91,7 @@ def build_method(
             raise InputError(f"needs --fault pause, not {fault}", key="--stall-ms")
         stall_ms = _range_ms(stall_ms, "stall_ms")
     # Two servers have no majority after a crash.
-    servers = whole(servers, "--servers", 1 if fault == "start" else 3)
+    servers = check_integer(servers, "--servers", 1 if fault == "start" else 3)
     return Method(
         servers=servers,
         fault=fault,
@@ -121,7 +121,7 @@ def _range_ms(value: Any, key: str) -> tuple[float, float]:
     return float(bounds[0]), float(bounds[1])
 
 
-def whole(value: Any, key: str, minimum: int) -> int:
+def check_integer(value: Any, key: str, minimum: int) -> int:
     if not hasattr(value, "__index__") or value < minimum:
         raise Origin(key).wrong(value, f"must be a whole number, at least {minimum}")
     return int(value)

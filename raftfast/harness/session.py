@@ -45,7 +45,7 @@ class WorseVariantError(RunError):
         self.__notes__ = getattr(cause, "__notes__", [])
 
 
-def unmeasured(systems: Mapping[str, System], method: Method) -> Variants:
+def unmeasured_variants(systems: Mapping[str, System], method: Method) -> Variants:
     """Return the variants without rows. Raises InputError if a system is not installed."""
     variants = []
     for name, system in systems.items():

@@ -100,7 +100,7 @@ def _bounds(scenario: Scenario, environment: Scenario, wanted: Bounds) -> Bounds
     timeouts = scenario.timeouts
     if timeouts.detector != "none":
         return {}
-    named = named_strategies.named().get(timeouts.strategy or "")
+    named = named_strategies.all_strategies().get(timeouts.strategy or "")
     declared = {RATIO: _RATIOS}
     for name, interval in (named.bounds if named else {}).items():
         declared[RATIO if name == "ratio" else f"{PARAMETERS}.{name}"] = interval

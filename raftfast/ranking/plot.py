@@ -5,7 +5,7 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from ..output.plots.many_sides import Row, draw_many_sides
-from ..scenarios.named_strategies import named
+from ..scenarios.named_strategies import all_strategies
 from ..statistics.estimate import Estimate
 from .result import Leaderboard, Standing
 
@@ -29,6 +29,6 @@ def _row(standing: Standing, by: str, reference: str) -> Row:
         f"{standing.place}. {standing.strategy}",
         {by: Estimate(value, value - margin, value + margin)},
         is_reference=standing.strategy == reference,
-        is_custom=standing.strategy not in named(),
+        is_custom=standing.strategy not in all_strategies(),
         is_winner=standing.place == 1,
     )

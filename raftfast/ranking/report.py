@@ -21,11 +21,11 @@ from ..output.reports.document import (
     Table,
     Topic,
 )
-from ..output.reports.rates import crashes_text, often, stalls_text
+from ..output.reports.rates import crashes_text, rate_text, stalls_text
 from ..runs.long_run.stalls import stall_tables
 from ..scenarios import preset
 from ..scenarios.formulas import HISTORY, names_in
-from ..scenarios.named_strategies import named
+from ..scenarios.named_strategies import all_strategies
 from ..scenarios.scenario import Scenario
 from ..sweeps.export import as_text
 from .result import SHARES_STATE, Leaderboard, Standing
@@ -114,7 +114,7 @@ class LeaderboardReport(Report):
         """Return the headline, and then sentences on where the winner does worst."""
         board = self.board
         by = board.by
-        limit = often(board.needless_per_month, "needless election")
+        limit = rate_text(board.needless_per_month, "needless election")
         checks = self.ranked[0].verification if self.ranked else None
         if checks and any(audit.has_spikes for audit in checks.audits):
             limit = "an equal rate of elections from stalls"
@@ -251,7 +251,9 @@ class LeaderboardReport(Report):
         if rates[-1] <= self.board.needless_per_month:
             return text
         up_to = "" if self.is_single else "up to "
-        return f"{text} The times shown come with {up_to}{often(rates[-1], 'needless election')}."
+        return (
+            f"{text} The times shown come with {up_to}{rate_text(rates[-1], 'needless election')}."
+        )
 
     def _timeouts_by_environment(self) -> str:
         best = self.ranked[0].strategy
@@ -374,7 +376,7 @@ def winner_caveats(standing: Standing, checks: Verification, scenario: Scenario)
     if checks.flaw:
         texts.append(checks.flaw)
     history = sorted(HISTORY & names_in(scenario.timeouts.formula or "0"))
-    if scenario.timeouts.code or (history and standing.strategy not in named()):
+    if scenario.timeouts.code or (history and standing.strategy not in all_strategies()):
         reason = f"reads {joined(history)}" if history else "is custom code"
         texts.append(
             f"{standing.strategy} {reason}, so its behaviour may drift. It was verified for "
@@ -409,8 +411,8 @@ def failure_evidence(standing: Standing, checks: Verification) -> list[Item]:
     audit = checks.audits[-1]
     ranked = standing.fits[audit.environment].expectation
     if not audit.is_slower:
-        observed = f"the clusters had {often(audit.needless_per_month, 'needless election')}"
-        predicted = often(ranked.needless_per_month)
+        observed = f"the clusters had {rate_text(audit.needless_per_month, 'needless election')}"
+        predicted = rate_text(ranked.needless_per_month)
     elif audit.failover_ms < math.inf:
         observed = f"the mean failover was {time(audit.failover_ms)}"
         predicted = time(ranked.failover_ms)

@@ -275,7 +275,7 @@ def _standing_dict(entry: Standing) -> dict[str, Any]:
     }
 
 
-def placed(board: Leaderboard) -> Leaderboard:
+def assign_places(board: Leaderboard) -> Leaderboard:
     """Sort the strategies and give them places.
 
     A strategy ties with the fastest of its group. In a tie, those with a weakness come last.

@@ -30,31 +30,31 @@ from ..runs.long_run.stalls import MONTH_MS, stall_tables, steady
 from ..runs.timeout_samples import follower_timeouts
 from ..runs.worker import Worker
 from ..scenarios.distributions import fraction_above
-from ..scenarios.named_strategies import named
+from ..scenarios.named_strategies import all_strategies
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS
 from ..statistics.counts import binomial_tail, poisson_tail
 from .convergence import NO_LEADER, Fault, Judge, JudgedFault
 from .fit import SCALE, Fitted
 
-_EVENTS = 4e7
+_EVENT_BUDGET = 4e7
 _PYTHON_EVENTS = 4e6
 """The budget of a strategy's audit, in all environments together. Python code is slower."""
 _CLUSTERS = 6
 """A crash can reset a drift, so each audited crash needs a cluster of its own."""
 _EARLY_CRASHES = 3
 """Each further cluster gets one more, because a strategy may elect its leaders in a cycle."""
-_CHANCE = 2e-4
+_ALPHA = 2e-4
 """A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
 _TIME_SLACK = 1.1
 _RATE_SLACK = 1.5
 """The audit allows these multiples of the ranked values, which are estimates themselves."""
-_MOSTLY = 0.5
-_WORSE = 0.25
+_UNAVAILABLE_MIN = 0.5
+_EXCESS_UNAVAILABLE_MIN = 0.25
 """A fault counts if the cluster is unavailable most of the time, and for 25 percentage points more
 than with uniform timeouts. Clusters that flap alike differ by less."""
 _SCREEN_ERROR = 0.1  # A screen seldom understates the unavailable fraction by more.
-_SLOW = 3
+_SLOW_RECOVERY_RATIO = 3
 """A recovery is reported if it takes this many times as long as with uniform timeouts."""
 _SPIKES_FRACTION = 0.1
 """Latency spikes matter if they could use up this fraction of the limit on needless elections."""
@@ -142,7 +142,7 @@ class Verification:
         }
 
 
-def verified(
+def verify_strategy(
     scenarios: Mapping[str, Scenario],
     fits: Mapping[str, Fitted],
     limit: float,
@@ -152,13 +152,13 @@ def verified(
     """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
     verification = Verification((), {})
     for name, scenario in scenarios.items():
-        events = (_PYTHON_EVENTS if scenario.timeouts.code else _EVENTS) / len(scenarios)
+        events = (_PYTHON_EVENTS if scenario.timeouts.code else _EVENT_BUDGET) / len(scenarios)
         result = audit(name, scenario, fits[name], limit, events)
         verification = replace(verification, audits=(*verification.audits, result))
         if verification.problem:
             return verification
     for scenario in scenarios.values():
-        known = named().get(scenario.timeouts.strategy or "")
+        known = all_strategies().get(scenario.timeouts.strategy or "")
         if known and scenario.protocol.pre_vote == "off":
             verification = replace(verification, flaw=known.flaw)
         if not verification.stuck and scenario.cluster.nodes not in verification.scopes:
@@ -186,7 +186,7 @@ def _search_faults(
     # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
     scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
-    blame = partial(_blame, judge, uniform)
+    blame = partial(_find_strategy_failure, judge, uniform)
     with closing(each_result(blame, faults, jobs, in_order=True)) as blamed:
         for tried, (forms, (fault, is_shared)) in enumerate(blamed, 1):
             if progress:
@@ -219,7 +219,7 @@ def _slow_recovery(judge: Judge, uniform: Judge, scenario: Scenario) -> SlowReco
     while winner >= 0 and fault.spares_quorum(cluster):
         strategy_ms, winner = _recovery(judge, fault)
         uniform_ms, _ = _recovery(uniform, fault)
-        if strategy_ms > _SLOW * uniform_ms:
+        if strategy_ms > _SLOW_RECOVERY_RATIO * uniform_ms:
             return SlowRecovery(fault, strategy_ms, uniform_ms)
         if fault.stale:
             break
@@ -241,19 +241,26 @@ def _recovery(judge: Judge, fault: Fault) -> tuple[float, int]:
     return median_ns / NS_PER_MS, int(mode(values[COLUMNS.index("leader")]))
 
 
-def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | None, bool]:
+def _find_strategy_failure(
+    judge: Judge, uniform: Judge, forms: list[Fault]
+) -> tuple[Fault | None, bool]:
     """Return a form of a fault that only the strategy fails, and whether uniform fails any form."""
     is_shared = False
     for fault in forms:
-        if (at_most := judge.screen(fault, _MOSTLY - _SCREEN_ERROR) + _SCREEN_ERROR) <= _MOSTLY:
+        if (
+            at_most := judge.screen(fault, _UNAVAILABLE_MIN - _SCREEN_ERROR) + _SCREEN_ERROR
+        ) <= _UNAVAILABLE_MIN:
             continue
         reference = uniform(fault)
         if reference.outcome == NO_LEADER:
             is_shared = True
-        elif at_most >= reference.unavailable + _WORSE:
+        elif at_most >= reference.unavailable + _EXCESS_UNAVAILABLE_MIN:
             finding = judge(fault)
-            lacks_leader = finding.outcome == NO_LEADER or finding.unavailable > _MOSTLY
-            if lacks_leader and finding.unavailable >= reference.unavailable + _WORSE:
+            lacks_leader = finding.outcome == NO_LEADER or finding.unavailable > _UNAVAILABLE_MIN
+            if (
+                lacks_leader
+                and finding.unavailable >= reference.unavailable + _EXCESS_UNAVAILABLE_MIN
+            ):
                 return fault, is_shared
     return None, is_shared
 
@@ -298,12 +305,12 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
         (expectation.failover_p99_ms_ci95_high, 0.01),
     )
     is_slower = any(
-        binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, share) < _CHANCE
+        binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, share) < _ALPHA
         for ms, share in shares
     )
     needless = int(rows[:, c.EPISODE_QUIET_CHANGES].sum())
     expected = _RATE_SLACK * limit * _CLUSTERS * each_ms / MONTH_MS
-    is_restless = poisson_tail(needless, expected) < _CHANCE
+    is_restless = poisson_tail(needless, expected) < _ALPHA
     has_spikes = _spikes_per_month(scenario) > _SPIKES_FRACTION * limit
     mean_ms = float(times_ms.mean())
     return Audit(name, _CLUSTERS, each_ms, mean_ms, needless, is_slower, is_restless, has_spikes)

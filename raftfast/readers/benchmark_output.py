@@ -146,7 +146,7 @@ Reader = Callable[[Output, Records, Any], None]
 """A function that fills in the output, given the records of a file and its whole JSON document."""
 
 
-def nested(document: Any, *keys: str) -> Any:
+def nested_value(document: Any, *keys: str) -> Any:
     """Return the value at a path of keys in a JSON document, or None if there is none."""
     for key in keys:
         if not isinstance(document, dict):

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._util.wording import counted
-from .benchmark_output import STATISTICS, Benchmark, Output, Records, nested
+from .benchmark_output import STATISTICS, Benchmark, Output, Records, nested_value
 
 _USUAL_AGGREGATES = ("mean", "median", "stddev", "cv")
 _COMPLEXITY_AGGREGATES = ("BigO", "RMS")
@@ -46,7 +46,7 @@ def parse_csv_context(lines: Sequence[str]) -> dict[str, Any]:
 
 def read_google(output: Output, records: Records, document: Any) -> None:
     output.processor = _processor(document)
-    program = re.split(r"[/\\]", str(nested(document, "context", "executable") or ""))[-1]
+    program = re.split(r"[/\\]", str(nested_value(document, "context", "executable") or ""))[-1]
 
     def benchmark(name: str) -> Benchmark:
         return output.benchmark(name, f"{program}: {name}" if program else "")
@@ -81,10 +81,10 @@ def read_google(output: Output, records: Records, document: Any) -> None:
 
 def _processor(document: Any) -> str:
     """Describe the processor by cores and cache, as its model is unknown and its clock varies."""
-    cores = nested(document, "context", "num_cpus")
+    cores = nested_value(document, "context", "num_cpus")
     if not cores:
         return ""
-    caches = nested(document, "context", "caches")
+    caches = nested_value(document, "context", "caches")
     if not caches:
         return counted(cores, "core")
     largest_mib = max(cache["size"] for cache in caches) / 2**20

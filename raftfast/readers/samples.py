@@ -41,7 +41,7 @@ from .recognition import tables_in
 from .summary_rows import sample_rows
 from .table_choice import add_outer_cells, choose_table
 from .tables import Row, TextTable
-from .text_files import TextFile, beginning, load, locate
+from .text_files import TextFile, load, locate, read_beginning
 
 _MS_MIN = 20.0
 """If every failover in a file is shorter than this many ms, the numbers are probably seconds."""
@@ -95,7 +95,7 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
     For fio output, the result is a synthetic sample that matches the percentiles of the disk syncs.
     """
     file = locate(path, at, folder)
-    if fio.is_fio(beginning(file.name)):
+    if fio.is_fio(read_beginning(file.name)):
         with at.blamed():
             return fio.as_samples(fio.sync_percentiles("\n".join(load(file).lines), file.name))
     samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)

@@ -92,7 +92,7 @@ def first_bytes(path: str) -> bytes:
         return b""
 
 
-def beginning(path: str) -> str:
+def read_beginning(path: str) -> str:
     """Return the first 64 KiB of a regular file as a string, or "" for any other path."""
     start = first_bytes(path)
     is_wide = start.startswith((b"\xff\xfe", b"\xfe\xff"))

@@ -19,7 +19,7 @@ from ..scenarios.simulated import Simulated
 from .engine_config import (
     environment_fields,
     environment_inputs,
-    retimed,
+    retimed_fields,
     server_fields,
     server_inputs,
     server_kind,
@@ -57,7 +57,7 @@ def config_groups(
             fields = fields_by_kind.get(kind)
             if fields is None:
                 fields = fields_by_kind[kind] = server_fields(*inputs)
-            servers[inputs] = fields, retimed(fields, scenario)
+            servers[inputs] = fields, retimed_fields(fields, scenario)
         fields, times = servers[inputs]
         fixed, network, environment_kind = environments(*environment_inputs(scenario))
 

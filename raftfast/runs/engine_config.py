@@ -267,7 +267,7 @@ def server_kind(timeouts: Timeouts, protocol: Protocol, *others: Any) -> object:
     return timeouts, protocol, cluster, start, clients
 
 
-def retimed(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
+def retimed_fields(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
     """Return the `server_fields` that change for another scenario of the same `server_kind`."""
     timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
     nodes = fields["nodes"]

@@ -108,10 +108,10 @@ def infer_unit_ms(name: str, values: Tables, likely_ms: float) -> float:
     Releases before 0.6.0 did not store the unit. The result is `likely_ms` if the values agree with
     it, or if they describe another fault.
     """
-    from .schema import Cluster, checked
+    from .schema import Cluster, check_value
 
     stored = dict(_leaves(values))
-    cluster = Cluster(nodes=checked("cluster.nodes", values.get("cluster.nodes")))
+    cluster = Cluster(nodes=check_value("cluster.nodes", values.get("cluster.nodes")))
     # Find a value that depends on the unit, by comparing the tables for two units.
     once = dict(_leaves(_BUILTIN[name](cluster, 1)))
     twice = dict(_leaves(_BUILTIN[name](cluster, 2)))

@@ -44,7 +44,7 @@ from .layers import (
     read_toml,
     with_derived_keys,
 )
-from .schema import FORMULA, STRATEGY, TIME_UNIT, Cluster, Timeouts, checked
+from .schema import FORMULA, STRATEGY, TIME_UNIT, Cluster, Timeouts, check_value
 from .sites import PLACES
 
 if TYPE_CHECKING:
@@ -201,7 +201,7 @@ class Description:
 
 def _fields(merged: Given, keys: Iterable[str]) -> dict[str, Any]:
     return {
-        key.partition(".")[2]: checked(key, merged.values[key], merged.layer(key).source)
+        key.partition(".")[2]: check_value(key, merged.values[key], merged.layer(key).source)
         for key in keys
         if key in merged
     }
@@ -218,7 +218,7 @@ def stated_unit(layers: Sequence[Layer]) -> float | str | None:
     """Return the value that the user gave to scenario.time_unit_ms, if any."""
     for layer in reversed(layers):
         if TIME_UNIT in layer.values and not layer.fault:
-            unit: float | str | None = checked(TIME_UNIT, layer.values[TIME_UNIT], layer.source)
+            unit: float | str | None = check_value(TIME_UNIT, layer.values[TIME_UNIT], layer.source)
             return unit
     return None
 

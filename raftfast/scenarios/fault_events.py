@@ -10,7 +10,7 @@ from .._util.limits import ns
 from ..core import constants
 from .distributions import Distribution
 from .given import Given
-from .schema import EVENTS, Cluster, Event, directed
+from .schema import EVENTS, Cluster, Event, directed_links
 
 _TARGETS = {
     "leader": constants.CURRENT_LEADER,
@@ -187,4 +187,4 @@ def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
 
 def _pairs(event: Event) -> list[tuple[int, int]]:
     to = (constants.RANDOM_PEER,) if event.from_ == event.to == "random" else _ids(event.to)
-    return directed(_ids(event.from_), to, event.one_way)
+    return directed_links(_ids(event.from_), to, event.one_way)

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from . import heartbeat_share, range_parts, settings
 from .given import Given, Layer
 from .layers import merge_layers
-from .named_strategies import NamedStrategy, named, underlying_strategy
+from .named_strategies import NamedStrategy, all_strategies, underlying_strategy
 from .resolve import names_file, parse_value
 from .scenario import Scenario
-from .schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, checked
+from .schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, check_value
 
 _ELECTION = "timeouts.election_ms"
 _INDEPENDENT = {
@@ -89,10 +89,10 @@ class Template:
         if parts and not values.keys().isdisjoint((_ELECTION, *parts)):
             given = Given(merged.layers, {**merged.values, **values}, merged.rank)
             changed = range_parts.changed_range(fields.get("election_ms", base_range), parts, given)
-            fields["election_ms"] = checked(_ELECTION, changed)
+            fields["election_ms"] = check_value(_ELECTION, changed)
         if parameters := self.table.parameters:
             pairs = [(name, values.get(f"{PARAMETERS}.{name}", old)) for name, old in parameters]
-            fields["parameters"] = checked(PARAMETERS, pairs)
+            fields["parameters"] = check_value(PARAMETERS, pairs)
         table = replace(self.table, **fields)
         # A named strategy widens a fixed timeout.
         low_ms, high_ms = table.election_ms
@@ -103,7 +103,7 @@ class Template:
     @cached_property
     def _named(self) -> NamedStrategy | None:
         kept = underlying_strategy(merge_layers(self._layers))
-        return named().get(str(kept.values[STRATEGY]) if kept else self.table.strategy)
+        return all_strategies().get(str(kept.values[STRATEGY]) if kept else self.table.strategy)
 
     @cached_property
     def _election(self) -> _Election | None:

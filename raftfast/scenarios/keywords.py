@@ -17,7 +17,7 @@ from ..errors import InputError, Notice
 from . import settings
 from .event_fields import key_shape
 from .given import SETTINGS
-from .layers import plain, read_toml
+from .layers import read_toml, to_builtin_types
 from .schema import FORMULA, KEYS, PARAMETERS, STRATEGY, TABLES
 from .short_keys import full_key, key_among
 
@@ -106,4 +106,4 @@ def expand_option_parameters(texts: Sequence[str], formulas: Sequence[object]) -
 def as_overrides(keys: Mapping[str, Any], strategy: object) -> list[str]:
     """Return keyword arguments in the form of -p options."""
     values = keyword_keys(keys, [strategy])
-    return [f"{key}={inline(plain(value))}" for key, value in values.items()]
+    return [f"{key}={inline(to_builtin_types(value))}" for key, value in values.items()]

@@ -160,9 +160,12 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
         elif _has_parts(key, value):
             yield from _walk_parts(key, value, source)
         elif key in KEYS or named_strategies.is_parameter(key):
-            yield key, in_numbers(key, plain(value))
+            yield key, in_numbers(key, to_builtin_types(value))
         elif not table and (setting_key := settings.whole_key(key)) != key:
-            yield setting_key, settings.in_numbers(setting_key.partition(".")[2], plain(value))
+            yield (
+                setting_key,
+                settings.in_numbers(setting_key.partition(".")[2], to_builtin_types(value)),
+            )
         elif 0 < str(name).count(".") < _KEY_PARTS_MAX:
             yield from _walk(nested({str(name): value}), table, source)
         else:
@@ -180,7 +183,7 @@ def _walk_parts(key: str, value: object, source: str | None) -> Iterator[Pair]:
     else:
         parts = at.table(value, "a range", PARTS)
     for part, number in parts.items():
-        yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
+        yield f"{key}.{part}", in_numbers(f"{key}.{part}", to_builtin_types(number))
 
 
 def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
@@ -196,7 +199,7 @@ def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
         raise InputError(event_fields.unknown_field_message(key), key=key, source=source)
     for part in reversed(parts):
         value = {part: value}
-    yield field, in_numbers(field, plain(value))
+    yield field, in_numbers(field, to_builtin_types(value))
 
 
 def _typed_name(key: str, value: object) -> str:
@@ -239,7 +242,10 @@ def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
         yield SETTINGS, settings.read(declared, source)
     for name, value in table.items():
         if name not in declared:
-            yield dotted(SETTINGS, str(name)), settings.in_numbers(str(name), plain(value))
+            yield (
+                dotted(SETTINGS, str(name)),
+                settings.in_numbers(str(name), to_builtin_types(value)),
+            )
 
 
 def _setting_entries(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
@@ -259,16 +265,16 @@ def _begins_a_setting(start: str) -> bool:
     return any(name.startswith(f"{start}.") for name in settings.known())
 
 
-def plain(value: object) -> object:
+def to_builtin_types(value: object) -> object:
     """Convert a value, such as a numpy or pathlib object, to plain TOML types."""
     if type(value) in _PLAIN:
         return value
     if hasattr(value, "tolist"):
         value = value.tolist()
     if isinstance(value, Mapping):
-        return {str(key): plain(entry) for key, entry in value.items()}
+        return {str(key): to_builtin_types(entry) for key, entry in value.items()}
     if isinstance(value, list | tuple):
-        return [plain(entry) for entry in value]
+        return [to_builtin_types(entry) for entry in value]
     if isinstance(value, os.PathLike):
         return os.fspath(value)
     if isinstance(value, numbers.Real) and type(value) not in _PLAIN:
@@ -368,7 +374,7 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
             continue
         is_whole_key = key in KEYS and key != EVENTS and not _has_parts(key, value)
         if is_whole_key or key in PART_KEYS:
-            values[key] = in_numbers(key, plain(value))
+            values[key] = in_numbers(key, to_builtin_types(value))
             continue
         for name, leaf in flatten({key: value}, source).items():
             before = values.get(name) if key.startswith(f"{name}.") else None

@@ -10,7 +10,15 @@ from contextlib import suppress
 from functools import cache
 
 from .._util.error_messages import Origin
-from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole, with_common_unit
+from .._util.units import (
+    COUNTS,
+    SHARES,
+    TIMES_MS,
+    int_if_whole,
+    parse,
+    split_rate,
+    with_common_unit,
+)
 from ..errors import InputError
 from .distributions import FILE_KEYS
 from .event_fields import key_shape
@@ -49,7 +57,7 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
             return value
         return _converted("_ms" if key in PART_KEYS else key, value)
     if shape is None:  # A setting is a whole number.
-        return whole(_converted("_ms" if is_time else "", value))
+        return int_if_whole(_converted("_ms" if is_time else "", value))
     return _key_in_numbers(key, shape, value)
 
 
@@ -61,7 +69,7 @@ def _key_in_numbers(key: str, shape: Key, value: object) -> object:
     if not shape.is_distribution and _accepts(key, value):
         return value
     number = _range(shape, value) or _converted(key, value)
-    return whole(number) if takes_whole_numbers(key) else number
+    return int_if_whole(number) if takes_whole_numbers(key) else number
 
 
 def _range(shape: Key, value: object) -> object:

@@ -14,7 +14,7 @@ from .._util.error_messages import Origin
 from .._util.units import MS_MAX
 from .._util.wording import joined
 from .given import Given
-from .schema import KEYS, Timeouts, checked
+from .schema import KEYS, Timeouts, check_value
 
 PARTS = ("low", "high", "width", "ratio")
 
@@ -76,7 +76,8 @@ def base_ranges(values: Mapping[str, object], merged: Given) -> Timeouts:
     """Return the ranges in `values` as they are before any parts are applied."""
     keys = [key for key in RANGES if key in values]
     ranges = {
-        key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys
+        key.partition(".")[2]: check_value(key, values[key], merged.layer(key).source)
+        for key in keys
     }
     return Timeouts(**ranges)
 

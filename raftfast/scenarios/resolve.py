@@ -29,7 +29,7 @@ from .schema import (
     RECORD_KEYS,
     RECORDS,
     TABLES,
-    checked,
+    check_value,
 )
 from .value_types import UNSETTABLE, Key, convert, integer, short_ids
 
@@ -194,7 +194,7 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
         return _records(key, value, lambda _: layer, files)
     if field := event_fields.parse_event_field(key):
         return _field(event_fields.FIELDS[field.name], key, value, layer, files)
-    converted = checked(key, value, layer.source)
+    converted = check_value(key, value, layer.source)
     if key in _MATRICES:
         return _latencies(converted, key, layer, files)
     return tuple(sorted(converted)) if key == "cluster.down" else converted

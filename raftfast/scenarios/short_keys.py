@@ -10,7 +10,7 @@ from .._util.wording import joined
 from ..errors import InputError
 from .event_fields import FIELDS, indexed
 from .given import SETTINGS
-from .named_strategies import named
+from .named_strategies import all_strategies
 from .range_parts import PART_KEYS
 from .schema import EVENTS, KEYS, PARAMETERS, TABLES
 
@@ -99,4 +99,8 @@ def full_key(name: str) -> str:
 
 def _parameter_keys() -> set[str]:
     """Return the dotted keys of the parameters of all named strategies."""
-    return {f"{PARAMETERS}.{name}" for strategy in named().values() for name in strategy.parameters}
+    return {
+        f"{PARAMETERS}.{name}"
+        for strategy in all_strategies().values()
+        for name in strategy.parameters
+    }

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from .._util.error_messages import Origin, hint
 from .._util.toml import file_text, inline
-from .named_strategies import NamedStrategy, named
+from .named_strategies import NamedStrategy, all_strategies
 from .preset import packaged_toml
 from .scenario import toml_sections
 
@@ -95,10 +95,10 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
     if matching := _matching(catalog, _normalised(name)):
         return matching
     keys = ", ".join(dict.fromkeys(entry.key for entry in catalog))
-    names = list(named())
+    names = list(all_strategies())
     for entry in catalog:
         names += entry.words
-    advice = hint(name, names, f"names: {', '.join(named())}; keys: {keys}")
+    advice = hint(name, names, f"names: {', '.join(all_strategies())}; keys: {keys}")
     raise Origin("strategies").wrong(name, f"unknown strategy; {advice}")
 
 
@@ -108,11 +108,11 @@ def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Catal
     If `name` is None, everything matches. Raises InputError if nothing matches.
     """
     if name is None:
-        return named(), entries()
+        return all_strategies(), entries()
     wanted = _normalised(name)
-    if wanted not in named():
+    if wanted not in all_strategies():
         return {}, find(name)
-    return {wanted: named()[wanted]}, _matching(entries(), wanted)
+    return {wanted: all_strategies()[wanted]}, _matching(entries(), wanted)
 
 
 def _matching(catalog: tuple[CatalogEntry, ...], wanted: str) -> tuple[CatalogEntry, ...]:

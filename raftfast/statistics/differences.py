@@ -90,7 +90,7 @@ def quotient(value: float | None, reference: float | None) -> float | None:
     return value / reference
 
 
-def unchanged(number: float | None) -> Difference:
+def zero_difference(number: float | None) -> Difference:
     """Return a difference of exactly 0, for samples that are equal in every trial."""
     ratio = 1.0 if number else None
     return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)

@@ -20,7 +20,7 @@ import numpy as np
 
 from .._util.array_types import Floats
 from .._util.pickles import with_defaults
-from .differences import ALPHA, UNKNOWN, Difference, Ends, unchanged, without_interval
+from .differences import ALPHA, UNKNOWN, Difference, Ends, without_interval, zero_difference
 from .observed import Observed
 from .summary import Ordered, repeated
 
@@ -113,7 +113,7 @@ def quantile_difference(
     if first.quantile_range(share)[1] == second.quantile_range(share)[1] == math.inf:
         return untested
     if paired and untested.difference == 0 and np.array_equal(reference.by_trial, other.by_trial):
-        return unchanged(untested.value)
+        return zero_difference(untested.value)
     scores = _OTHER_SCORES
     if paired:
         correlation = _correlation(reference, other, share)

@@ -184,7 +184,7 @@ def summarise_complete(
     deviation as `known`.
     """
     if not seen.size:
-        return uncensored.entry(uncensored.nothing(percentiles), percentiles)
+        return uncensored.entry(uncensored.empty_statistics(percentiles), percentiles)
     counts = None if seen.cumulative is None else seen.value_counts()[1]
     mean, sd = known or moments(seen.values, counts)
     means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)

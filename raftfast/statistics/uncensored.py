@@ -127,6 +127,6 @@ def interval(*ends: float | None) -> IntervalEnds:
     return None if ends == (None, None) else list(ends)
 
 
-def nothing(percentiles: Mapping[str, float] = PERCENTILES) -> list[float]:
+def empty_statistics(percentiles: Mapping[str, float] = PERCENTILES) -> list[float]:
     """Return the row of statistics for an empty sample."""
     return [0.0] + [math.nan] * (len(names(percentiles)) - 1)

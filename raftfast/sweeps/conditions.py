@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._util.error_messages import Origin, show
-from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split, whole
+from .._util.units import COUNTS, SHARES, TIMES_MS, int_if_whole, parse, split
 from ..scenarios import settings
 from ..scenarios.event_fields import key_shape
 from ..scenarios.range_parts import RANGES
@@ -137,7 +137,7 @@ def _number(column: str, written: str, text: str) -> float:
         raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
         raise _WHERE.wrong(text, "a rate is from 0 to 1; for a percentage, add a % sign")
-    return float(whole(number))
+    return float(int_if_whole(number))
 
 
 def _is_time(column: str) -> bool:

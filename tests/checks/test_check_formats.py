@@ -23,7 +23,7 @@ from raftfast.checks.record import Record, changes
 from raftfast.checks.throughput import Throughput
 from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
-from raftfast.output.reports.annotations import ANNOTATIONS_MAX, described
+from raftfast.output.reports.annotations import ANNOTATIONS_MAX, describe_changes
 from raftfast.scenarios.settings import known
 
 from ..support.checks import LAN, Folder
@@ -229,7 +229,7 @@ def test_changes_are_described_by_the_settings_of_the_system(system: str) -> Non
         for new in {int(2 * value), int(1.5 * value), int(value / 2)} - {value}:
             with suppress(InputError):  # The system refuses one of them, as others depend on it.
                 after = Scenario.preset(system, [f"{name}={new}", f"trials={record.trials}"])
-                (found,) = described(after, record, changes(after, record)[0])
+                (found,) = describe_changes(after, record, changes(after, record)[0])
                 assert found == (f"settings.{name}", f"{name} {value:g} -> {new:g}")
                 count += 1
     assert count >= len(before.settings)

@@ -18,7 +18,7 @@ from raftfast import Scenario, run
 from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.result import change_text
 from raftfast.checks.throughput import Meter, Throughput, _reference_work, throughput_result
-from raftfast.comparisons.metrics import ON_REQUEST
+from raftfast.comparisons.metrics import OPT_IN_COLUMNS
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import TIMES
@@ -158,7 +158,7 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
 
 def test_a_default_comparison_does_not_read_optional_columns() -> None:
     result = run(Scenario.preset("paper"), 50)
-    unread = set(ON_REQUEST) - {"lost_leases"}  # Those are shown if there are any.
+    unread = set(OPT_IN_COLUMNS) - {"lost_leases"}  # Those are shown if there are any.
     samples = {name: values for name, values in result.samples.items() if name not in unread}
     side = Trials(samples, result.scenario.stop)
     assert "messages.mean" in dict(TwoSides(side, side, paired=True).metrics())

@@ -65,10 +65,10 @@ def test_git_settings_do_not_change_the_history(monkeypatch):
 def test_a_revision_says_which_of_two_files_it_means(monkeypatch):
     monkeypatch.chdir("old")
     with pytest.warns(raftfast.Notice, match="is read as"):
-        assert git.resolved("HEAD:lan.json") == "HEAD:./lan.json"
+        assert git.resolve_path("HEAD:lan.json") == "HEAD:./lan.json"
     commit("../lan.json", TEXT)
     with pytest.warns(raftfast.Notice, match="in the root of the repository"):
-        assert git.resolved("HEAD:lan.json") == "HEAD:lan.json"
+        assert git.resolve_path("HEAD:lan.json") == "HEAD:lan.json"
 
 
 def test_the_first_pull_request_gets_no_error_annotation(tmp_path):

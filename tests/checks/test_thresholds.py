@@ -13,7 +13,7 @@ from raftfast.checks.thresholds import (
     UNDECIDED,
     Threshold,
     ThresholdEvidence,
-    chosen,
+    effective_thresholds,
     interval_factor,
     metrics,
     more_trials,
@@ -131,7 +131,7 @@ def test_every_metric_accepts_an_absolute_threshold() -> None:
 def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:
     common = read({"election_ms.p99": "<= +5%", "messages.mean": "<= +1%"}, None)
     configured = read({"election_ms.p99": "<= +9%", "messages.mean": "off"}, None)
-    assert [str(x) for x in chosen(common | configured, Scenario.of(None))] == [
+    assert [str(x) for x in effective_thresholds(common | configured, Scenario.of(None))] == [
         "election_ms.p99 <= +9%"
     ]
 
@@ -151,12 +151,15 @@ def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:
 def test_the_default_holds_if_no_threshold_is_relative_to_the_baseline(
     table: dict[str, str], has: bool
 ) -> None:
-    assert (DEFAULTS[0] in chosen(read(table, None), Scenario.of(None))) is has
+    assert (DEFAULTS[0] in effective_thresholds(read(table, None), Scenario.of(None))) is has
 
 
 def test_a_scenario_that_switches_off_the_common_thresholds_has_the_default() -> None:
     common = read({"election_ms.p99": "<= +5%"}, None)
-    assert chosen(common | read({"election_ms.p99": "off"}, None), Scenario.of(None)) == DEFAULTS
+    assert (
+        effective_thresholds(common | read({"election_ms.p99": "off"}, None), Scenario.of(None))
+        == DEFAULTS
+    )
 
 
 numbers = st.floats(-1e6, 1e6)

@@ -19,7 +19,7 @@ from hypothesis import given, strategies as st
 import raftfast as package
 from raftfast import InputError, RunError, Scenario, cli
 from raftfast.cli import main
-from raftfast.cli.option_types import seconds, whole
+from raftfast.cli.option_types import integer_parser, seconds
 from raftfast.cli.scenario_options import ScenarioSource, scenario_options
 
 from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
@@ -183,19 +183,19 @@ def test_a_defect_is_not_reported_as_invalid_input(monkeypatch: pytest.MonkeyPat
 
 @given(st.integers(0, 2**64 - 1))
 def test_whole_numbers_are_read_exactly(number: int) -> None:
-    read = whole(0, 2**64 - 1)
+    read = integer_parser(0, 2**64 - 1)
     assert read(str(number)) == read(f"{number:_}") == read(f"{number}e0") == number
 
 
 @pytest.mark.parametrize("text", ["1e6", "1E6", "1_000_000", "1000000.0", "0.001e9"])
 def test_whole_numbers_are_parsed_in_every_notation(text: str) -> None:
-    assert whole(1, 10**9)(text) == 10**6
+    assert integer_parser(1, 10**9)(text) == 10**6
 
 
 @pytest.mark.parametrize("text", ["", "x", "nan", "inf", "-1", "1.5", "1e10", "0x10", "1e-3"])
 def test_invalid_whole_numbers_are_rejected(text: str) -> None:
     with pytest.raises(click.BadParameter):
-        whole(0, 10**9)(text)
+        integer_parser(0, 10**9)(text)
 
 
 @pytest.mark.parametrize(

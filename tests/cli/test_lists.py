@@ -115,7 +115,7 @@ def test_strategies_are_listed_by_key_on_request() -> None:
     assert " ".join(costs.split()).endswith("raftfast strategies NAME")
     assert max(map(len, costs.splitlines())) <= 80
     named, first, rest = found.partition("timeouts.timer\n")
-    assert all(f"\n  {name} " in named for name in named_strategies.named())
+    assert all(f"\n  {name} " in named for name in named_strategies.all_strategies())
     lines = (first + rest).splitlines()
     keys = list(dict.fromkeys(entry.key for entry in ENTRIES))
     assert [line for line in lines if not line.startswith(" ")] == keys
@@ -146,12 +146,12 @@ def test_strategies_are_listed_as_json_and_csv() -> None:
     rows = [{**entry, "value": label} for entry, label in zip(listed, labels, strict=True)]
     printed = _csv("strategies")
     assert printed[: len(rows)] == rows
-    assert [row["value"] for row in printed[len(rows) :]] == [*named_strategies.named()]
+    assert [row["value"] for row in printed[len(rows) :]] == [*named_strategies.all_strategies()]
 
 
 def test_strategies_are_listed_as_markdown() -> None:
     lines = raftfast("strategies", "--format", "md").stdout.splitlines()
-    assert lines.index("") == 2 + len(named_strategies.named())
+    assert lines.index("") == 2 + len(named_strategies.all_strategies())
     lines = lines[lines.index("") + 1 :]
     end = lines.index("")
     assert end == 2 + len(ENTRIES)

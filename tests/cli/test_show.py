@@ -221,7 +221,7 @@ def test_the_progress_mode_decides_whether_a_final_line_is_printed(
     mode: str, raises: bool, said: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     try:
-        with progress.reporting(10, mode=mode) as report:
+        with progress.progress_reporter(10, mode=mode) as report:
             assert (report is None) == (mode == "none")
             if report is not None:
                 report(10, 10)

@@ -14,7 +14,7 @@ from raftfast import InputError, Scenario, run
 from raftfast._util.interrupts import interruptible
 from raftfast.comparisons.api import looks
 from raftfast.comparisons.metric_rows import Differences, Trials, compare as rows_of
-from raftfast.comparisons.result import Compared, PairwiseResult, Side, judged
+from raftfast.comparisons.result import Compared, PairwiseResult, Side, judge_sides
 from raftfast.statistics.corrections import holm
 from raftfast.statistics.differences import Difference
 
@@ -324,7 +324,7 @@ def test_an_interrupt_does_not_wait_for_another_thread():
     ],
 )
 def test_a_comparison_is_settled_unless_more_trials_may_help(metric, difference, is_settled):
-    pairs = judged([("b", {}, Differences(50, True, ((metric, difference),)))], 0.01, "holm")
+    pairs = judge_sides([("b", {}, Differences(50, True, ((metric, difference),)))], 0.01, "holm")
     assert Compared("a", (), pairs, 0.01, "holm", 1, asked=(metric,)).is_settled == is_settled
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from raftfast._util.arguments import running_command
 from raftfast.comparisons.metric_rows import Differences
-from raftfast.comparisons.result import Compared, judged
+from raftfast.comparisons.result import Compared, judge_sides
 from raftfast.comparisons.sweep_points import averages, compare_points
 from raftfast.output.formats import table
 from raftfast.output.reports.comparison import ComparisonReport
@@ -91,7 +91,7 @@ def test_an_average_is_tested_by_the_end_of_its_interval_that_is_nearer_to_zero(
         group(50, "mean", Difference(100, 102, 2, (-1, 9), 0.5)),
         group(30, "restricted_mean", Difference(300, 306, 6, (1, 20), 0.01)),
     ]
-    (pair,) = averages(Compared("a", (), judged(groups, 0.01, "holm"), 0.1, "holm", 4))
+    (pair,) = averages(Compared("a", (), judge_sides(groups, 0.01, "holm"), 0.1, "holm", 4))
     (row,) = pair.rows
     assert (pair.trials, pair.paired, row.metric) == (30, False, "election_ms.restricted_mean")
     assert (row.reference, row.value, row.ratio, row.ci95) == (200, 204, 1.02, (0, 14.5))

@@ -17,7 +17,7 @@ from raftfast.comparisons.misfit import explain
 from raftfast.comparisons.strategies import is_strategy
 from raftfast.readers.method import Method
 from raftfast.scenarios import preset
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 
 
 @pytest.fixture(autouse=True)
@@ -83,7 +83,7 @@ def test_an_object_with_the_method_of_a_strategy_is_a_strategy():
 
 
 def test_no_preset_file_or_key_is_taken_for_a_strategy():
-    assert all(map(is_strategy, [*named(), "slot", "all", "uniform_ms/2"]))
+    assert all(map(is_strategy, [*all_strategies(), "slot", "all", "uniform_ms/2"]))
     Path("slots").write_text("", "utf-8")
     others = ["slots", "etcd", "ectd-3.5", "a+b.txt", "fixed.toml", "nodes=3", "latency_ms=5"]
     assert not any(map(is_strategy, [*preset.names(), *others]))

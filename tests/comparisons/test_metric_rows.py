@@ -12,7 +12,7 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.comparisons.metric_rows import Differences, Trials, compare, find, judge
-from raftfast.comparisons.metrics import COUNTS, ON_REQUEST, choose
+from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, choose
 from raftfast.comparisons.sides import SideColumn
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.differences import Difference
@@ -58,7 +58,7 @@ def test_a_cold_start_is_compared_in_the_expected_metrics():
         *times("election_ms"),
         "election_ms.faster",
         *times("detect_ms"),
-        *(f"{name}.mean" for name in COUNTS if name not in ON_REQUEST),
+        *(f"{name}.mean" for name in COUNTS if name not in OPT_IN_COLUMNS),
         *RATES,
     ]
 

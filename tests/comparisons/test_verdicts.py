@@ -11,7 +11,7 @@ from raftfast.comparisons.verdicts import (
     detectable,
     level,
     more_trials,
-    rounded,
+    round_up_trials,
     verdict,
     verdict_phrase,
 )
@@ -232,7 +232,7 @@ def test_the_suggested_trials_suffice_for_the_easier_of_difference_and_equality(
     for middle, half, is_sure in (0, 0.97, True), (0, 0.99, False), (0.51, 0.6, False):
         seen = found(value=100 + middle, ci95=(middle - half, middle + half), p=1)
         assert (more_trials(seen, 1000, 0.01, 0.01) is not None) == is_sure
-    assert [rounded(x) for x in (99, 101, 1200, 1201)] == [99, 110, 1200, 1300]
+    assert [round_up_trials(x) for x in (99, 101, 1200, 1201)] == [99, 110, 1200, 1300]
 
 
 def test_a_detectable_rise_is_measured_by_the_lower_end():

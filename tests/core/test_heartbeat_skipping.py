@@ -13,7 +13,7 @@ from raftfast.core.constants import ROUNDS_MAX
 from raftfast.runs.batch import Worker
 from raftfast.runs.engine_config import EngineConfig, engine_config
 from raftfast.scenarios import builtin, preset
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 
 from ..support import shortcut_scenarios, shortcuts
 from ..support.examples import SEED, examples, seeds
@@ -181,7 +181,7 @@ def test_both_backends_skip_the_same(both):
 @pytest.mark.parametrize(
     "keys",
     [
-        *({"strategy": name} for name in named() if name != "dynatune"),
+        *({"strategy": name} for name in all_strategies() if name != "dynatune"),
         {"strategy": "low_ms - 50 * log(1 - u) + term % 3 + now_ms / 1e6"},
         {"preset": "consul", "strategy": "low_ms + 900 * u**2"},
         {"preset": "etcd-3.5", "strategy": "slots", "network.loss": 0.01},

@@ -15,7 +15,7 @@ from raftfast import InputError, Scenario, SweepResult
 from raftfast._util.toml import inline
 from raftfast.checks.record import identity
 from raftfast.scenarios import builtin, preset
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 from raftfast.scenarios.schema import Stop
 
 from ..support.command import raftfast as command
@@ -75,7 +75,7 @@ class Question:
             setting = rng.choice([*declared])
             keys[setting] = int(2 * declared[setting])
         if rng.random() < 0.2:
-            in_file["strategy"] = rng.choice([*named()])
+            in_file["strategy"] = rng.choice([*all_strategies()])
         has_events = rng.random() < 0.3
         if has_events:
             in_file["scenario.event"] = EVENTS[: rng.choice([1, 2])]
@@ -88,7 +88,7 @@ class Question:
         has_long_timeouts = any("election_ms" in key for key in (*keys, *in_file))
         if under in ("member-down", "slow-member") or (under and has_long_timeouts):
             keys["stop.duration_ms"] = 30_000
-        strategy = maybe([*named(), "low_ms + 50*u"])
+        strategy = maybe([*all_strategies(), "low_ms + 50*u"])
         return cls(name, "cluster.toml" if in_file else None, under, strategy, keys)
 
     @property

@@ -5,12 +5,12 @@ from itertools import product
 import pytest
 
 import raftfast
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 
 from ..support.examples import some
 
 TAIL = "failover_tail_ms"
-SCALED = [name for name in named() if name != "dynatune"]  # Dynatune has no factor.
+SCALED = [name for name in all_strategies() if name != "dynatune"]  # Dynatune has no factor.
 
 
 def ranked(strategy, latency, limit):

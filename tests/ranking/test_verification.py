@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_COMPILED, reason="sim
 
 @pytest.fixture(autouse=True)
 def short_audits(monkeypatch):
-    monkeypatch.setattr(verification, "_EVENTS", 8e6)
+    monkeypatch.setattr(verification, "_EVENT_BUDGET", 8e6)
     monkeypatch.setattr(verification, "_PYTHON_EVENTS", 2e5)
 
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 import raftfast
-from raftfast._util.interrupts import in_threads
+from raftfast._util.interrupts import run_in_threads
 from raftfast.runs.batch import run_batch
 
 
@@ -40,7 +40,7 @@ def test_threads_have_ended_when_ctrl_c_reaches_the_caller():
         ended.set()
 
     with pytest.raises(KeyboardInterrupt):
-        in_threads([work], stopped.set, polled.set)
+        run_in_threads([work], stopped.set, polled.set)
     assert ended.is_set()
 
 
@@ -68,5 +68,5 @@ def test_the_last_progress_follows_the_end_of_the_work():
             time.sleep(0.001)
         results[0].join()
 
-    in_threads([work], lambda: None, poll)
+    run_in_threads([work], lambda: None, poll)
     assert seen == [0, 1]

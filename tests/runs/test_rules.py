@@ -16,7 +16,7 @@ from raftfast import InputError, Notice, Rules, Scenario
 from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
 from raftfast.scenarios.corrections import behaviour_corrections
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 
 from ..support import rules
 from ..support.command import raftfast as run_command
@@ -158,7 +158,9 @@ def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
         assert raftfast.run(scenario, 20).digest == raftfast.run(baseline, 20).digest
 
 
-@pytest.mark.parametrize("strategy", [*named(), "150 + 9 * server + u", "mine = 150 + 9 * u"])
+@pytest.mark.parametrize(
+    "strategy", [*all_strategies(), "150 + 9 * server + u", "mine = 150 + 9 * u"]
+)
 @pytest.mark.parametrize("preset", ["paper", "consul"])
 def test_a_rule_that_does_nothing_keeps_every_strategy(preset, strategy):
     given = Scenario.of({"preset": preset, "timeouts.strategy": strategy})

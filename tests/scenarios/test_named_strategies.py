@@ -16,7 +16,7 @@ from raftfast.output.reports import metrics
 from raftfast.output.reports.comparison import ComparisonReport
 from raftfast.output.reports.side_tables import SideTables
 from raftfast.scenarios import preset
-from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.named_strategies import all_strategies
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -36,8 +36,8 @@ def json_of(*arguments, **how):
     ids=["two", "others"],
 )
 def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name, chosen):
-    original, turn = Scenario.preset(name), 2 * preset.names().index(name) % len(named())
-    for strategy in ([*named()][turn:] + [*named()][:turn])[chosen]:
+    original, turn = Scenario.preset(name), 2 * preset.names().index(name) % len(all_strategies())
+    for strategy in ([*all_strategies()][turn:] + [*all_strategies()][:turn])[chosen]:
         scenario = original.with_strategy(strategy)
         result = raftfast.run(scenario, 3, jobs=1)
         assert (result.strategy, result.violations) == (strategy, 0)
@@ -52,8 +52,8 @@ def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name, ch
 def test_all_strategies_differ_and_scale_with_the_preset(name):
     rough = Scenario.preset(name, ["network.loss=0.4", "network.transport=datagram"])
     rough = rough.replace(**{"cluster.log": "distinct"})
-    results = {x: raftfast.run(rough, 200, strategy=x) for x in named()}
-    assert len({result.digest for result in results.values()}) == len(named())
+    results = {x: raftfast.run(rough, 200, strategy=x) for x in all_strategies()}
+    assert len({result.digest for result in results.values()}) == len(all_strategies())
     high_ms = rough.timeouts.election_ms[1]
     for strategy, result in results.items():
         assert result.samples["detect_ms"].mean() < 8 * high_ms, strategy
@@ -152,7 +152,7 @@ def test_a_strategy_that_elects_no_leader_is_ranked_last():
         "compare", "paper", "--strategy", "all", "-n50", "--metrics", "election_ms.mean"
     ).stdout
     rows = re.findall(r"^([a-z-]+) +[*~]?(\d+\.\d|> \d+)(?: |$)", text, re.MULTILINE)
-    assert {name for name, _ in rows} == {*named()}
+    assert {name for name, _ in rows} == {*all_strategies()}
     means = [float(mean) for _, mean in rows[:-1]]
     assert (means, rows[-1]) == (sorted(means), ("fixed", "> 60000"))
 
@@ -202,7 +202,7 @@ def test_named_strategies_are_listed_first_and_beside_older_names():
     assert command("strategies").stdout.split()[5] == "uniform"
     both = json_of("strategies", "fixed")
     assert (both["named"][0]["name"], both["strategies"][0]["key"]) == ("fixed", "timeouts.timer")
-    for name, strategy in named().items():
+    for name, strategy in all_strategies().items():
         assert strategy.source.split()[0] in command("strategies", name).stdout
 
 

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.statistics.columns import UNDIGESTED
+from raftfast.statistics.columns import EXCLUDED_FROM_DIGEST
 
 from .model import simulate
 from .results import ALL, SEED, Summary, model_digest, simulated, stored
@@ -121,7 +121,9 @@ def _samples(tables: Tables, trials: int) -> dict[str, Values]:
 def _compare(model: Mapping[str, Summary], tables: Tables, trials: int) -> None:
     engine = _samples(tables, min(2 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
     # The model has no leases and no commits, and need not learn each new metric.
-    assert model.keys() == (engine.keys() - {*UNDIGESTED, "committed_ms"}) | {"longest_outage_ms"}
+    assert model.keys() == (engine.keys() - {*EXCLUDED_FROM_DIGEST, "committed_ms"}) | {
+        "longest_outage_ms"
+    }
     assert list(_disagreements(model, engine)) == []
 
 

@@ -19,7 +19,13 @@ from raftfast.checks.parts import CheckedElections, CheckedScenario
 from raftfast.checks.power import AlarmBudget
 from raftfast.checks.record import Record
 from raftfast.checks.runner import check
-from raftfast.checks.thresholds import BREACHED, chosen, for_measured, read, read_measured
+from raftfast.checks.thresholds import (
+    BREACHED,
+    effective_thresholds,
+    for_measured,
+    read,
+    read_measured,
+)
 from raftfast.checks.trends import trends
 from raftfast.comparisons.elections import Elections, elections
 
@@ -123,7 +129,9 @@ def caught_simulated(limits, factor, trials, checks):
             sides.append(run(scenario, trials=trials, seed=2 * seed + i, jobs=1))
         before, after = (Record.of(side, None) for side in sides)
         for metric, text in limits:
-            entry = ChecklistEntry("", scenario, chosen(read({metric: text}, None), scenario))
+            entry = ChecklistEntry(
+                "", scenario, effective_thresholds(read({metric: text}, None), scenario)
+            )
             results = [*Evaluation(entry, sides[1], after, before).results()]
             results = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
             part = CheckedScenario("", results, entry, after, before, [], "", None)

@@ -12,8 +12,9 @@ from raftfast.sweeps.columns import SweepColumns
 
 INTRODUCTION = (
     "This page lists the supported API, which you import from `raftfast`. The types of the "
-    "parts of a "
-    "result can be imported too, and `help()` describes their attributes."
+    "parts of a result can be imported too, and `help()` describes their attributes.\n\n"
+    "`to_pandas()` returns a result as a data frame. A row is a trial, a comparison, a point of a "
+    "sweep, or a timeout that `tune` considered. `drop_constant=True` omits constant columns."
 )
 GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
 

@@ -35,7 +35,7 @@ KEYS = {
     "protocol.check_quorum_ms": [800, 3000],
     "protocol.sticky": ["off", "min", 100, 900],
     "raft_multiplier": [1, 3],
-    "strategy": [*named_strategies.named()],
+    "strategy": [*named_strategies.all_strategies()],
 }
 
 

@@ -196,7 +196,7 @@ def test_a_finding_has_its_evidence(kind, more, expected):
 
 
 def test_rates_have_a_convenient_unit():
-    assert [*map(rates.often, (0.004, 0.006, 1.004, 9.96, 60, 61, 1460, 1462))] == [
+    assert [*map(rates.rate_text, (0.004, 0.006, 1.004, 9.96, 60, 61, 1460, 1462))] == [
         "hardly any",
         "0.01 a month",
         "1 a month",

@@ -10,7 +10,7 @@ import pytest
 from raftfast import InputError, Scenario
 from raftfast._util import limits, units
 from raftfast.checks import thresholds
-from raftfast.cli.option_types import lengths_ms, rate, seconds, whole
+from raftfast.cli.option_types import integer_parser, lengths_ms, rate, seconds
 from raftfast.errors import Notice
 from raftfast.sweeps.conditions import parse_conditions
 from raftfast.sweeps.specs.axes import parse_list, parse_range
@@ -91,7 +91,7 @@ def test_ranges_of_times_are_parsed(text: str, ends: tuple[float, float]) -> Non
 
 def test_numbers_with_two_meanings_are_rejected() -> None:
     for convert, text in (
-        (whole(1, 10**9), "10.000"),
+        (integer_parser(1, 10**9), "10.000"),
         (lengths_ms, "1.000..5.000"),
         (rate, "1,000/day"),
     ):
@@ -170,7 +170,11 @@ def test_a_capital_m_is_minutes_with_a_warning():
 
 
 def test_counts_with_a_fraction_and_a_unit_are_whole():
-    assert whole(1, 10**9)("16.1k") == Scenario.from_dict({"trials": "16.1k"}).trials == 16_100
+    assert (
+        integer_parser(1, 10**9)("16.1k")
+        == Scenario.from_dict({"trials": "16.1k"}).trials
+        == 16_100
+    )
     assert (
         Scenario.preset("etcd-3.5", ["election-timeout=1.1s"]).settings["election-timeout"] == 1100
     )
@@ -228,4 +232,4 @@ def test_the_decimal_mark_matters_only_if_a_number_implies_none(
 
 def test_only_rounding_errors_are_taken_for_whole_numbers():
     values = (16.1 * 1000, -16.1 * 1000, 3.000000001, 1e19)
-    assert repr([*map(units.whole, values)]) == "[16100, -16100, 3.000000001, 1e+19]"
+    assert repr([*map(units.int_if_whole, values)]) == "[16100, -16100, 3.000000001, 1e+19]"

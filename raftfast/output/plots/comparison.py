@@ -12,11 +12,11 @@ from matplotlib.figure import Figure
 
 from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import AGAINST, is_rate
+from ...comparisons.metrics import PAIRWISE_METRICS, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
 from ...comparisons.sweep_points import averaged_rows
 from ...runs.result import Result
-from ...scenarios.named_strategies import named
+from ...scenarios.named_strategies import all_strategies
 from ...statistics.metric import Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes
 from .many_sides import Row, draw_many_sides
@@ -157,7 +157,7 @@ def draw_in_rows(
             {metric: side.result.estimate(metric) for metric in metrics},
             is_reference=place == 0,
             remark="no leader" if side.censored == side.trials else "",
-            is_custom=strategy is not None and strategy not in named(),
+            is_custom=strategy is not None and strategy not in all_strategies(),
             is_winner=place in winners,
         )
         results[row] = side.result
@@ -183,7 +183,7 @@ def draw_comparison(
     results = [side.result for side in compared.sides if side.result is not None]
     pairs = compared.pairs
     rows = by_metric(map(compared.shown_rows, pairs))
-    metrics = [metric for metric in rows if metric not in AGAINST]
+    metrics = [metric for metric in rows if metric not in PAIRWISE_METRICS]
     # Put the noisiest metric last.
     metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]

@@ -26,7 +26,7 @@ from .style import (
 )
 from .tooltips import explain
 
-MANY = 6
+MANY_SIDES = 6
 """The smallest number of sides whose curves are too many to tell apart."""
 _ROWS_MAX = 40
 _CURVES_MAX = 3

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.toml import inline
-from ..._util.wording import number, shorten, typed
+from ..._util.wording import number, round_as_typed, shorten
 from ...comparisons.metrics import is_rate
 from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.bins import is_logarithmic
@@ -193,7 +193,7 @@ _TICKS_MAX = 8
 def value_label(value: Any) -> str:
     """Return the value of a key as a short label. A range is written with a dash between its
     ends."""
-    value = typed(value)
+    value = round_as_typed(value)
     if isinstance(value, list) and len(value) == 2 and all(map(_is_number, value)):
         return f"{value[0]:g}\N{EN DASH}{value[1]:g}"
     if isinstance(value, str):

@@ -40,7 +40,7 @@ def explain(
     axes.add_artist(_Explained(x, y, texts, tables))
 
 
-def explained(figure: Figure) -> list[Readouts]:
+def points_with_tooltips(figure: Figure) -> list[Readouts]:
     """Return all visible points that have a tooltip. The figure must already have been drawn."""
     readouts = []
     for artist in figure.findobj(_Explained):

@@ -115,13 +115,13 @@ class ComparisonReport(Report):
 
     def _scenarios_figure(self) -> Figure:
         from ..plots.comparison import draw_comparison, draw_in_rows
-        from ..plots.many_sides import MANY
+        from ..plots.many_sides import MANY_SIDES
 
         compared = self.compared
         title = self.summary.headline()
         # Switch to rows sooner if a side has no leader, as it would dominate the curves' scale.
         has_stuck = any(side.censored == side.trials for side in compared.sides)
-        if len(compared.sides) < (3 if has_stuck else MANY):
+        if len(compared.sides) < (3 if has_stuck else MANY_SIDES):
             facts = "; ".join([*self.about, self._pairing()])
             return draw_comparison(compared, title, facts, self.summary.label)
         table = self.summary.sides(compared.pairs, only_main=not compared.asked)

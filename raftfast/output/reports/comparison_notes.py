@@ -9,7 +9,7 @@ import numpy as np
 from ..._util.wording import counted, joined, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.verdicts import rounded
+from ...comparisons.verdicts import round_up_trials
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.named_strategies import has_custom_timeouts
@@ -87,7 +87,7 @@ def _legend(summary: ComparisonSummary) -> str:
     if any(row.verdict == "same" for row in judged):
         parts.append(f'"Same" means within {100 * compared.band:g} %.')
     if len(summary.groups) > 1 or metrics.need_correction_note(judged):
-        parts.append(metrics.CORRECTED)
+        parts.append(metrics.CORRECTION_NOTE)
     decided = [row for row in judged if row.verdict in ("lower", "higher")]
     if any(Metric.of(row.metric).statistic == "faster" for row in decided):
         parts.append("In a percentage of cases, each tie counts as half a case.")
@@ -120,7 +120,9 @@ def _undecided_advice(summary: ComparisonSummary) -> str:
         return 'A value with ">" is a lower bound; to see the value, raise stop.limit_ms.'
     more = [row.more_trials for row in rows if row.more_trials is not None]
     if len(more) == len(rows):
-        return f"About {rounded(max(more)):,} more trials would settle the undecided metrics."
+        return (
+            f"About {round_up_trials(max(more)):,} more trials would settle the undecided metrics."
+        )
     how = "raise -n"
     if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
         how = "raise --max-trials" if compared.until else "use --until decided"

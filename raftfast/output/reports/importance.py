@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, joined, number, signed, typed
+from ..._util.wording import between, counted, decimals, joined, number, round_as_typed, signed
 from ...comparisons.metrics import is_rate
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
@@ -234,7 +234,7 @@ def _values(values: Mapping[str, Any]) -> str:
 
 
 def _value(value: Any) -> str:
-    value = typed(value)
+    value = round_as_typed(value)
     if isinstance(value, float):
         return f"{value:.4g}"
     return value if isinstance(value, str) else inline(value).replace(" ", "")

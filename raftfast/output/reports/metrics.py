@@ -8,7 +8,12 @@ from itertools import compress
 
 from ..._util.wording import at_least, decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, unrestricted_name
+from ...comparisons.metrics import (
+    PAIRWISE_METRICS,
+    is_rate,
+    names as metric_names,
+    unrestricted_name,
+)
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import side_costs
@@ -20,9 +25,9 @@ from .document import CodeText, Strong, Table
 _LEADING_MAX = 3
 BEST = "*"
 MAYBE = "~"
-CORRECTED = "The verdicts allow for the number of tests, but the intervals do not."
+CORRECTION_NOTE = "The verdicts allow for the number of tests, but the intervals do not."
 _CELL = 7
-_WIDE = 90
+_WIDE_TERMINAL = 90
 """A terminal of this width also has room for the p-values."""
 _SMALL = 0.1
 _PLACES_MAX = 8
@@ -154,7 +159,7 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
 
     `names` are the names of the reference and of the other side.
     """
-    has_p = width is None or width >= _WIDE
+    has_p = width is None or width >= _WIDE_TERMINAL
     cells = []
     for row in rows:
         name = row.metric
@@ -273,7 +278,9 @@ class SideTable:
         main_time: str = "election_ms",
     ) -> None:
         rows = by_metric(pair.rows for pair in pairs)
-        self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
+        self.metrics = [
+            metric for metric in by_metric(map(shown, pairs)) if metric not in PAIRWISE_METRICS
+        ]
         usual = {metric: place for place, metric in enumerate(metric_names())}
         self.metrics.sort(key=lambda metric: usual.get(metric, len(usual)))
         self.metrics.sort(key=lambda metric: Metric.of(metric).column != main_time)

@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import Any
 
 from ..._util.command_lines import quoted
-from ..._util.wording import joined, number, typed
+from ..._util.wording import joined, number, round_as_typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.named_strategies import without_hash
 from ...scenarios.short_keys import short_name
@@ -29,7 +29,7 @@ def text(value: Any, column: str = "") -> str:
     if isinstance(value, str):
         return without_hash(value)
     if not column:
-        value = typed(value)
+        value = round_as_typed(value)
     return number(value, 5) if isinstance(value, float) else str(as_text(value))
 
 

@@ -11,14 +11,14 @@ from ..._util.wording import plural, time
 
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
-RARE = 0.005
+RARE_PER_MONTH = 0.005
 """A rate is written as "hardly any" if it is below this many events per month (or per year, for
 yearly rates)."""
 _PERCENTAGE_FROM = 0.01
 """Time without a leader is written as a percentage once it reaches this fraction of the total."""
 
 
-def often(per_month: float, noun: str = "") -> str:
+def rate_text(per_month: float, noun: str = "") -> str:
     """Format a rate with the unit that gives a convenient number, such as "3 a day"."""
     return _rate(per_month, noun, _convenient_unit(per_month), "hardly any")
 
@@ -26,7 +26,9 @@ def often(per_month: float, noun: str = "") -> str:
 def often_after(per_month: float, previous_per_month: float) -> str:
     """Format the second rate of a sentence, without its unit if the first rate has shown it."""
     unit = _convenient_unit(per_month)
-    is_unit_shown = previous_per_month >= RARE and unit == _convenient_unit(previous_per_month)
+    is_unit_shown = previous_per_month >= RARE_PER_MONTH and unit == _convenient_unit(
+        previous_per_month
+    )
     return _rate(per_month, "", unit, "hardly any", shows_unit=not is_unit_shown)
 
 
@@ -37,14 +39,14 @@ def _convenient_unit(per_month: float) -> str:
     return "month"
 
 
-def yearly(per_month: float, noun: str = "") -> str:
+def yearly_rate_text(per_month: float, noun: str = "") -> str:
     """Format the rate of a rare event, such as "1.2 a year"."""
     return _rate(per_month, noun, "year", "hardly ever")
 
 
 def _rate(per_month: float, noun: str, unit: str, rare: str, *, shows_unit: bool = True) -> str:
     count = per_month * DAYS[unit] / MONTH_DAYS
-    if count < RARE:
+    if count < RARE_PER_MONTH:
         return f"hardly any {plural(noun)}" if noun else rare
     if _rounds_to_one(count):
         count = 1
@@ -78,7 +80,7 @@ def without_leader(ms_per_month: float) -> str:
 
 def stalls_text(per_day: float, lengths: Any) -> str:
     """Describe stalls, as in "30 stalls a month of 200 ms to 2 s"."""
-    rate = often(per_day * DAYS["month"], "stall")
+    rate = rate_text(per_day * DAYS["month"], "stall")
     match lengths:
         case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:
             return f"{rate} (lognormal, median {time(median_ms)}, sigma {sigma:g})"
@@ -96,4 +98,4 @@ def crashes_text(per_month: float) -> str:
         return "the leader hardly ever crashes"
     if _rounds_to_one(per_month):
         return "the leader crashes once a month"
-    return f"the leader crashes {often(per_month, 'time')}"
+    return f"the leader crashes {rate_text(per_month, 'time')}"

@@ -9,7 +9,7 @@ import numpy as np
 from ..._util.wording import amount, number
 from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.limits import Limit
-from ...sweeps.analysis.stability import Flaw
+from ...sweeps.analysis.stability import Instability
 from .configuration_names import ConfigurationNames, constrained_value_text, percent, quantity
 
 WHY_UNKNOWN = {
@@ -59,7 +59,7 @@ def _missed_constraint(names: ConfigurationNames, row: int, limit: Limit) -> str
     return f"its {quantity(name)} is {constrained_value_text(value, limit)}{within}"
 
 
-def _instability(names: ConfigurationNames, flaw: Flaw) -> str:
+def _instability(names: ConfigurationNames, flaw: Instability) -> str:
     stability = flaw.stability
     within = names.within(flaw.condition)
     if stability.error:

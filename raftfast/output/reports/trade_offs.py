@@ -11,7 +11,7 @@ from ...comparisons.result import Compared
 from ...scenarios.caveats import failover_notes
 from ...scenarios.faults import has_lasting_fault
 from .document import Aside, Item, Strong, Table
-from .rates import crashes_text, often, stalls_text, without_leader
+from .rates import crashes_text, rate_text, stalls_text, without_leader
 
 if TYPE_CHECKING:
     from ...comparisons.prices import Price
@@ -88,7 +88,7 @@ def trade_off_section(compared: Compared, label: Callable[[str], str]) -> list[I
         if expectation.leaderless != 1:
             cells = [time(expectation.failover_ms), time(expectation.failover_p99_ms)]
             cells += [
-                often(expectation.needless_per_month),
+                rate_text(expectation.needless_per_month),
                 without_leader(expectation.outage_ms_per_month),
             ]
         rows.append([label(trade_off.name), *cells, "dominated" if trade_off.beaten_by else ""])

@@ -30,12 +30,12 @@ from .messages import (
     VoteResponse,
     bounds,
     check,
+    check_integer,
     count,
     flag,
     from_packet,
     milliseconds,
     to_packet,
-    whole,
 )
 
 __all__ = [
@@ -168,17 +168,17 @@ class Raft:
         now_ns: int = 0,
         engine: str | None = None,
     ) -> None:
-        self._nodes = whole("nodes", nodes, 1, NODES_MAX)
-        self._server = whole("server", server, 0, self._nodes - 1)
+        self._nodes = check_integer("nodes", nodes, 1, NODES_MAX)
+        self._server = check_integer("server", server, 0, self._nodes - 1)
         self._peers = tuple(peer for peer in range(self._nodes) if peer != self._server)
         majority = self._nodes // 2 + 1
-        needed = majority if quorum is None else whole("quorum", quorum, 1, self._nodes)
+        needed = majority if quorum is None else check_integer("quorum", quorum, 1, self._nodes)
         first_vote = constants.NONE
         if voted_for is not None:
-            first_vote = whole("voted_for", voted_for, 0, self._nodes - 1)
+            first_vote = check_integer("voted_for", voted_for, 0, self._nodes - 1)
         term = count("term", term)
         length = count("log", log)
-        self._now_ns = whole("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX)
+        self._now_ns = check_integer("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX)
         election = bounds("election_ms", election_ms)
         candidate = None if candidate_ms is None else bounds("candidate_ms", candidate_ms)
         heartbeat_ns = ns(milliseconds("heartbeat_ms", heartbeat_ms))
@@ -195,7 +195,7 @@ class Raft:
             raise ValueError(f"engine: must be 'compiled', 'python' or None, not {engine!r}")
         classes = load(engine)
         rng = classes.Rng()
-        rng.start_trial(whole("seed", seed, 0, SEED_MAX), 0)
+        rng.start_trial(check_integer("seed", seed, 0, SEED_MAX), 0)
         voting = VotingConfig(
             voters=[True] * self._nodes,
             quorum=needed,
@@ -393,7 +393,7 @@ class Raft:
         return self._finish(now_ns)
 
     def _advance(self, now_ns: int) -> int:
-        self._now_ns = max(self._now_ns, whole("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX))
+        self._now_ns = max(self._now_ns, check_integer("now_ns", now_ns, -NOW_NS_MAX, NOW_NS_MAX))
         return self._now_ns
 
     def _finish(self, now_ns: int) -> Ready:

@@ -125,12 +125,12 @@ def check(message: Message, kind: type[Message], server: int, nodes: int) -> Non
         raise TypeError(f"message: must be a {kind.__name__}, not {type(message).__name__}")
     if message.to != server:
         raise ValueError(f"message.to: must be {server}, the id of this server, not {message.to!r}")
-    sender = whole("message.sender", message.sender, 0, nodes - 1)
+    sender = check_integer("message.sender", message.sender, 0, nodes - 1)
     if sender == server:
         raise ValueError(f"message.sender: must be another server than {server}")
     # Only a pre-vote response can come from a server in term 0.
     lowest = 0 if kind is PreVoteResponse else 1
-    whole("message.term", message.term, lowest, COUNT_MAX)
+    check_integer("message.term", message.term, lowest, COUNT_MAX)
     _, name, validate = FORMATS[kind]
     if name:
         validate(f"message.{name}", getattr(message, name))
@@ -138,10 +138,10 @@ def check(message: Message, kind: type[Message], server: int, nodes: int) -> Non
 
 def count(name: str, value: object) -> int:
     """Return `value` if it is a valid term or log length, or raise ValueError citing `name`."""
-    return whole(name, value, 0, COUNT_MAX)
+    return check_integer(name, value, 0, COUNT_MAX)
 
 
-def whole(name: str, value: object, low: int, high: int) -> int:
+def check_integer(name: str, value: object, low: int, high: int) -> int:
     """Return `value` if it is an integer in [low, high], or raise ValueError citing `name`."""
     try:
         number = None if isinstance(value, bool) else operator.index(value)  # type: ignore[arg-type]

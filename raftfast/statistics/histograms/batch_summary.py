@@ -128,7 +128,7 @@ class BatchSummary:
         """
         sizes = self._count(self._series, 1)
         has_censored = np.broadcast_to(self.censored[:, np.newaxis] > 0, sizes.shape)
-        tables = [np.array([uncensored.nothing(PERCENTILES)])]
+        tables = [np.array([uncensored.empty_statistics(PERCENTILES)])]
         restricted = [np.array([np.nan])]
         numbers = np.zeros_like(sizes)
         is_complete = (sizes > 0) & ~self._is_cut

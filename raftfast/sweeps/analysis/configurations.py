@@ -65,7 +65,7 @@ class Arrangement(NamedTuple):
     strays: list[int]
 
 
-def arranged(spec: Spec, conditions: Collection[str], is_wanted: Bools) -> Arrangement:
+def arrange_grid(spec: Spec, conditions: Collection[str], is_wanted: Bools) -> Arrangement:
     """Arrange the wanted points, finished or not. If two points are equal, keep the first."""
     grid = Grid(spec.parts.axes, spec.parts.excludes, None)
     choices = [key for key in spec.keys if key not in conditions]

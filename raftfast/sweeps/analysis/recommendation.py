@@ -23,7 +23,7 @@ from .cells import State, is_from_stalls, is_time
 from .configurations import ABSENT
 from .limits import Estimates, Limit
 from .regret import Decision
-from .stability import Flaw, Tolerance
+from .stability import Instability, Tolerance
 
 _TRIALS_FACTOR_MAX = 100
 _TRIALS_FACTOR_UNKNOWN = 10
@@ -120,7 +120,7 @@ class SweepRecommendation(Displayed):
     is_bound: Bools
     floors_ms: Floats
     stable: Collection[int] | None
-    unstable: Mapping[int, Flaw]
+    unstable: Mapping[int, Instability]
     unchecked: Unchecked | None
     tolerance: Tolerance | None
 

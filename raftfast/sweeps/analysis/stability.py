@@ -26,7 +26,7 @@ _FAULT_KEYS = ("under", "scenario.", "stop.")
 _ROWS_AHEAD = 64
 
 
-class Flaw(NamedTuple):
+class Instability(NamedTuple):
     """The result of a failed check, and the column of its condition."""
 
     stability: Stability
@@ -58,7 +58,7 @@ class StabilityChecks(Screen):
         self._points = points
         self._columns = list(columns)
         self.stable: set[int] = set()
-        self.rejected: dict[int, Flaw] = {}
+        self.rejected: dict[int, Instability] = {}
 
     def first(self, rows: Ints, count: int = 1) -> list[int]:
         found: list[int] = []
@@ -84,12 +84,12 @@ class StabilityChecks(Screen):
         later = [self._task(other, likely_failure) for other in next_rows]
         (stability,) = self._runs.results([self._task(row, likely_failure)], later)
         if not stability.is_stable:
-            self.rejected[row] = Flaw(stability, likely_failure)
+            self.rejected[row] = Instability(stability, likely_failure)
             return
         results = self._runs.results([self._task(row, column) for column in others])
         for column, stability in zip(others, results, strict=True):
             if not stability.is_stable:
-                self.rejected[row] = Flaw(stability, column)
+                self.rejected[row] = Instability(stability, column)
                 # The next configuration probably fails there too.
                 self._columns.remove(column)
                 self._columns.insert(0, column)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ..._util.error_messages import Origin
 from ...runs.meaning import inapplicability
-from ...scenarios.schema import checked
+from ...scenarios.schema import check_value
 from ...scenarios.simulated import Simulated
 from ...statistics.metric import single_metric
 
@@ -57,7 +57,7 @@ class Adaptive:
             problem = "is missing; must be a whole number from trials to 2^63-1"
             raise at.part("max_trials").error(problem)
         with at.part("max_trials").blamed():
-            max_trials = checked("trials", table["max_trials"])
+            max_trials = check_value("trials", table["max_trials"])
         adaptive = cls(metric, float(precision), max_trials, source)
         adaptive.check_trials(trials)
         return adaptive

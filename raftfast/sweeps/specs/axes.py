@@ -22,7 +22,7 @@ from ..._util.units import compound_ms, split
 from ...errors import InputError, Notice
 from ...scenarios import event_fields, preset, settings
 from ...scenarios.given import SETTINGS
-from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
+from ...scenarios.layers import flatten, from_keys, nested, parse_value, to_builtin_types
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
@@ -45,7 +45,7 @@ RANGE, LIST = "-P", "-L"
 
 AxisValues = tuple[Sequence[Any], ...]
 
-_ONCE = ("name", "trials")
+_SWEEP_WIDE_KEYS = ("name", "trials")
 _FORMS = (
     "a list of values, { start = 0, stop = 1, step = 0.1 }, { start = 0, stop = 1, num = 11 } or "
     "{ log = [1, 100], num = 5 }"
@@ -162,9 +162,9 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
             problem = f"{whole} and a part of it are both given; give one of the two"
             raise at.part(key).error(problem)
         if key == "preset":
-            yield key, _expand_preset_names(plain(value))
+            yield key, _expand_preset_names(to_builtin_types(value))
         else:
-            yield key, plain(value)
+            yield key, to_builtin_types(value)
 
 
 def _expand_preset_names(value: Any) -> Any:
@@ -199,7 +199,7 @@ def _stored_name(key: str) -> str:
 
 def check_key(key: str, at: Origin) -> None:
     """Raise InputError if a point cannot set this key. `at` is the origin of the key."""
-    if key in _ONCE:
+    if key in _SWEEP_WIDE_KEYS:
         raise at.error(ONLY_AT_TOP)
     if key == PARAMETERS:
         raise at.error(f"is a table; name one parameter, such as {PARAMETERS}.factor")

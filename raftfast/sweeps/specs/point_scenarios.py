@@ -12,7 +12,7 @@ from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
 from ...scenarios.scenario import Scenario
-from ...scenarios.schema import FORMULA, STRATEGY, checked
+from ...scenarios.schema import FORMULA, STRATEGY, check_value
 from ...scenarios.simulated import Simulated
 from .axes import Axis, scenario_key
 from .contents import comparable_value, digest
@@ -175,7 +175,7 @@ class PointScenarios:
         """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
         seed = self.parts.seed
         if "seed" in values:
-            seed = checked("seed", values["seed"], self.source)
+            seed = check_value("seed", values["seed"], self.source)
         if self.parts.common_random_numbers:
             return seed
         others = {key: self._comparable_value(key, values[key]) for key in values if key != "seed"}

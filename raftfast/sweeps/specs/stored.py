@@ -20,7 +20,7 @@ from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.scenario import Scenario
-from ...scenarios.schema import KEYS, checked
+from ...scenarios.schema import KEYS, check_value
 from ...scenarios.settings import is_setting, read
 from . import contents
 from .adaptive import Adaptive
@@ -281,7 +281,7 @@ def _check(stored: _StoredSpec, axes: tuple[Axis, ...]) -> None:
     The values of scenario keys are checked later, when a scenario is built from them.
     """
     for name in TOP_KEYS:
-        checked(name, getattr(stored, name))
+        check_value(name, getattr(stored, name))
     if stored.adaptive is not None:
         names = ("metric", "precision", "max_trials")
         table = {name: getattr(stored.adaptive, name) for name in names}

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ..._util.units import MONTH_DAYS
 from ..._util.wording import counted, duration, time, time_range
-from ...output.reports.rates import often, yearly
+from ...output.reports.rates import rate_text, yearly_rate_text
 from ..choices import ELECTION, HEARTBEAT, HEARTBEATS, MARGIN, ROUND_TRIPS, Bound, tight_limits
 from ..decision import SLACK, VERIFICATION_DAYS
 from ..findings import incidents
@@ -38,7 +38,7 @@ def headline(advice: Recommendation) -> str:
 def crash_rate_phrase(advice: Recommendation) -> str:
     """Return the crash rate as a phrase that notes whether it was observed or assumed."""
     source = {"given": "", "observed": "the observed ", "assumed": "an assumed "}
-    return source[advice.objective.crashes_source] + often(
+    return source[advice.objective.crashes_source] + rate_text(
         advice.objective.crashes_per_month, "crash"
     )
 
@@ -89,11 +89,11 @@ def _stall_source(advice: Recommendation) -> str:
 
 def _limit_phrase(advice: Recommendation) -> str:
     accepted = advice.objective.needless_per_month
-    return often(accepted, NEEDLESS) if accepted else "no needless elections"
+    return rate_text(accepted, NEEDLESS) if accepted else "no needless elections"
 
 
 def _rate_phrase(option: Option, noun: str = NEEDLESS) -> str:
-    return often(option.expectation.needless_per_month, noun)
+    return rate_text(option.expectation.needless_per_month, noun)
 
 
 def _keep_phrase(advice: Recommendation) -> str:
@@ -249,9 +249,9 @@ def _leases(advice: Recommendation) -> str:
         end = "longest" if advice.reason == "leases" else "shortest"
         return (
             f"Use {timeout_label(advice, best)}, which is about the {end} election timeout with "
-            f"at most {yearly(limit, 'lost lease')}, and expect {_rate_phrase(best)}."
+            f"at most {yearly_rate_text(limit, 'lost lease')}, and expect {_rate_phrase(best)}."
         )
-    lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
+    lost = yearly_rate_text(wanted.expectation.lost_leases_per_month or 0.0, "lease")
     lost = lost if advice.supports("lost_leases_per_month") else "even more leases"
     if best.timeout_ms < advice.current.timeout_ms:
         return (
@@ -390,7 +390,8 @@ def _counters(advice: Recommendation) -> str:
     assert advice.data is not None
     changed = len(advice.data.elections) / (advice.data.leader_days or 1) * MONTH_DAYS
     return (
-        f"{_keep_phrase(advice)} for now. The counters show {often(changed, 'leader change')} and "
+        f"{_keep_phrase(advice)} for now. The counters show "
+        f"{rate_text(changed, 'leader change')} and "
         f"{counted(advice.data.unmeasured_stalls, 'late heartbeat')}, but neither how long a stall "
         "lasted nor whether a stall, a transfer or the network changed the leader. Give the logs "
         "of all members, with their info lines, or the history with --prometheus."
@@ -406,12 +407,14 @@ def _misfit(advice: Recommendation) -> str:
     current = advice.current
     data = advice.data
     simulated = _rate_phrase(current)
-    observed = often(evidence.per_month(evidence.elections), "")
+    observed = rate_text(evidence.per_month(evidence.elections), "")
     hint = " Check that it is the timeout of all members, and that the files are complete."
     if data and advice.cluster.loses_more_leases(current.expectation.lost_leases_per_month):
-        simulated = yearly(current.expectation.lost_leases_per_month or 0.0, "lost lease")
+        simulated = yearly_rate_text(current.expectation.lost_leases_per_month or 0.0, "lost lease")
         hint = ""
-        observed = yearly((data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1))
+        observed = yearly_rate_text(
+            (data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1)
+        )
     return (
         f"{_keep_phrase(advice)} for now: the simulation does not explain this cluster. It gives "
         f"{simulated} for that timeout, but the {_stall_source(advice)} show {observed}.{hint}"
@@ -459,7 +462,7 @@ def _uncertainty(advice: Recommendation) -> str:
     low, high = interval
     if high <= _WIDE_INTERVAL_FACTOR * low:
         return ""
-    upper_rate = often(high, NEEDLESS)
+    upper_rate = rate_text(high, NEEDLESS)
     return f" With so little data, there could be up to {upper_rate}; check again in a month."
 
 

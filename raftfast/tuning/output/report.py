@@ -11,7 +11,7 @@ from typing import Any
 from ..._util.toml import inline
 from ..._util.wording import counted, time
 from ...output.reports.document import Document, Figure, Item, Lines, Report, Strong, Table
-from ...output.reports.rates import often, without_leader, yearly
+from ...output.reports.rates import rate_text, without_leader, yearly_rate_text
 from ..clusters.cluster_data import ClusterData, changes
 from ..findings import Finding
 from ..places import PROFILES
@@ -109,7 +109,7 @@ class TuningReport(Report):
         if not advice.has_rates:
             return draw_events(data, headline(advice), " ".join(_causes(advice)[:1]))
         if data is None or advice.cluster.logs is None:
-            facts = often(advice.stalls_per_month, "stall")
+            facts = rate_text(advice.stalls_per_month, "stall")
         else:
             members = counted(len(data.members), "member")
             facts = f"{members}, {counted(len(data.stalls), 'stall')} in {observed_period(advice)}"
@@ -167,9 +167,9 @@ def _table(advice: Recommendation, width: int | None) -> Table:
         expected = option.expectation
         cells = [inline(option.settings[name]) for name in varied]
         cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
-        cells += [often(expected.needless_per_month)] if advice.has_rates else []
+        cells += [rate_text(expected.needless_per_month)] if advice.has_rates else []
         cells += [without_leader(expected.outage_ms_per_month)] if shows_outage else []
-        cells += [yearly(expected.lost_leases_per_month or 0.0)] if shows_leases else []
+        cells += [yearly_rate_text(expected.lost_leases_per_month or 0.0)] if shows_leases else []
         same = (mark for mark, settings in marks.items() if settings == option.settings)
         rows.append([*cells, ", ".join(same)])
 

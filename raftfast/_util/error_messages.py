@@ -112,16 +112,16 @@ def suggestion(word: object, valid_names: Iterable[str], cutoff: float = 0.6) ->
     return near[0] if near else ""
 
 
-def close_name(word: str, valid_names: Sequence[str]) -> str:
+def closest_match(word: str, valid_names: Sequence[str]) -> str:
     """Like `suggestion`, but stricter: match only a typo or a substring of a name."""
     longer = (name for name in valid_names if len(word) > 2 and word in name)
     return suggestion(word, valid_names, 0.72) or next(longer, "")
 
 
-def hint(word: object, valid_names: Iterable[str], otherwise: str = "") -> str:
-    """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no name is similar."""
+def hint(word: object, valid_names: Iterable[str], fallback: str = "") -> str:
+    """Return "did you mean NAME?" for a mistyped name, or `fallback` if no name is similar."""
     near = suggestion(word, valid_names)
-    return f"did you mean {near}?" if near else otherwise
+    return f"did you mean {near}?" if near else fallback
 
 
 def unknown_key(name: object, valid_names: Collection[str], where: str) -> str:

@@ -1,4 +1,4 @@
-"""Ends long computations soon after Ctrl-C or SIGTERM, in this process and in its workers."""
+"""Stops long computations promptly on Ctrl-C or SIGTERM, in this process and in its workers."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Background(threading.Thread, Generic[T]):
         return self._value
 
 
-def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
+def run_interruptibly(work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
     """Call `work` and return its result, but react to Ctrl-C within a tenth of a second.
 
     `work` runs in another thread, because Python handles signals only between bytecode
@@ -65,7 +65,7 @@ def interruptible(work: Callable[[], T], stop: Callable[[], None] | None = None)
 
 
 def run_in_threads(
-    works: Sequence[Callable[[], T]],
+    tasks: Sequence[Callable[[], T]],
     stop: Callable[[], None],
     poll: Callable[[], None] = lambda: None,
 ) -> list[T]:
@@ -75,7 +75,7 @@ def run_in_threads(
     `stop` is always called at the end, including after Ctrl-C or an exception in any thread. It
     must cause any functions that are still running to return promptly.
     """
-    threads = [Background(work) for work in works]
+    threads = [Background(task) for task in tasks]
     try:
         for thread in threads:
             thread.start()
@@ -94,7 +94,7 @@ def run_in_threads(
 
 
 @contextmanager
-def recorded_interrupts(*, defer: bool = False) -> Iterator[list[KeyboardInterrupt]]:
+def record_interrupts(*, defer: bool = False) -> Iterator[list[KeyboardInterrupt]]:
     """Yield a list of the interrupts in this block, so that a loop can detect swallowed ones.
 
     A KeyboardInterrupt can arise anywhere, including in library code that ignores all exceptions.
@@ -137,10 +137,10 @@ def exit_with_parent(stop: Callable[[], None]) -> None:
     sender.setblocking(False)
     signal.set_wakeup_fd(sender.fileno(), warn_on_full_buffer=False)
     signal.signal(signal.SIGTERM, lambda number, frame: None)
-    threading.Thread(target=_wait_for_end, args=(stop, receiver, sender), daemon=True).start()
+    threading.Thread(target=_watch_parent, args=(stop, receiver, sender), daemon=True).start()
 
 
-def _wait_for_end(stop: Callable[[], None], receiver: socket.socket, sender: socket.socket) -> None:
+def _watch_parent(stop: Callable[[], None], receiver: socket.socket, sender: socket.socket) -> None:
     """Exit the process when SIGTERM arrives or the parent process has died.
 
     `sender` is passed only to keep a reference to it, so that the socket stays open.

@@ -37,7 +37,7 @@ _TIME_NAMES = {
 TIMES_MS: Mapping[str, float] = {
     name: ms for ms, names in _TIME_NAMES.items() for name in names.split()
 }
-SHARES: Mapping[str, float] = {"%": 0.01, "‰": 0.001}
+FRACTION_UNITS: Mapping[str, float] = {"%": 0.01, "‰": 0.001}
 COUNTS: Mapping[str, float] = {"k": 1e3, "m": 1e6, "million": 1e6, "thousand": 1e3}
 
 _SPACES = "\u00a0\u202f\u2009' \u2019"

@@ -225,13 +225,13 @@ class CheckRun:
         counts = []
         for checked in self.checked:
             if old := checked.reference:
-                description = f"trials of {checked.name} found no leader"
+                description = f"trials of {checked.name} produced no leader"
                 new = checked.record
                 counts.append((description, new.censored, new.trials, old.censored, old.trials))
         for part in self.measured:
             if part.before and not part.is_benchmark:
                 name = f"elections of {part.benchmark}" if part.benchmark else part.name
-                description = f"{name} found no leader"
+                description = f"{name} produced no leader"
                 now, then = part.elections, part.before
                 counts.append((description, now.failures, now.size, then.failures, then.size))
         clauses = [

@@ -26,7 +26,7 @@ def mark_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Versio
     The files stay separate if only one version would remain, or if a metric is not available per
     run.
     """
-    available = run_metrics(side for file in files for side in file.measured.values())
+    available = run_metrics(elections for file in files for elections in file.measured.values())
     if any(full_metric(metric) not in (*available, CENSORED) for metric in metrics):
         return list(files)
     groups: list[list[Version]] = []
@@ -47,7 +47,7 @@ def mark_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Versio
 
 def _clean_commit(file: Version) -> str:
     """Return the commit of a single run without uncommitted changes, or an empty string."""
-    methods = [side.method for side in file.measured.values()]
+    methods = [elections.method for elections in file.measured.values()]
     commits = {commit for method in methods for commit in method.commits}
     if file.whole or len(commits) != 1 or any(method.is_folder for method in methods):
         return ""
@@ -79,8 +79,8 @@ def _spans(files: Sequence[Version]) -> list[range]:
     return [range(start, end) for start, end in pairwise([*starts, len(files)])]
 
 
-def joined_versions(files: Sequence[Version]) -> list[Version]:
-    """Return the versions, in which the runs of one commit are joined as in a folder."""
+def merge_reruns(files: Sequence[Version]) -> list[Version]:
+    """Return the versions, with the runs of one commit merged as if they were in one folder."""
     versions = []
     for span in _spans(files):
         version = files[span.start]
@@ -92,7 +92,7 @@ def joined_versions(files: Sequence[Version]) -> list[Version]:
 
 
 def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
-    """Convert a trend over the `joined_versions` to a trend with a point for each file."""
+    """Convert a trend over the result of `merge_reruns` to a trend with a point for each file."""
     spans = _spans(files)
 
     def remap_points(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
@@ -124,10 +124,9 @@ def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
 
 
 def add_file_trends(joined: Sequence[Trend], file_trends: Sequence[Trend]) -> list[Trend]:
-    """Keep the names and default metrics that the files would have if they were not merged.
+    """Add the trends of the unmerged files, because scripts depend on their names and metrics.
 
-    Scripts read these entries. They get the steps and the verdict of the `joined` runs, whose
-    minimum is less noisy.
+    These trends get the steps and the verdict of the `joined` runs, whose minimum is less noisy.
     """
     names = {trend.benchmark: trend.name for trend in file_trends}
     by_benchmark = {trend.benchmark: trend for trend in joined}
@@ -144,11 +143,11 @@ def add_file_trends(joined: Sequence[Trend], file_trends: Sequence[Trend]) -> li
 
 
 def _copy_verdict(trend: Trend, source: Trend) -> Trend:
-    stepped = {step.version for step in source.steps}
+    step_versions = {step.version for step in source.steps}
     steps = [
         HistoryStep(after.version, before.value, after.value)
         for before, after in pairwise(trend.points)
-        if after.version in stepped
+        if after.version in step_versions
     ]
     return replace(
         trend,
@@ -162,12 +161,14 @@ def _copy_verdict(trend: Trend, source: Trend) -> Trend:
 
 def _file_points(trend: Trend, files: Mapping[int, Version]) -> Iterator[HistoryPoint]:
     names = {name for file in files.values() for name in file.measured}
-    # The only benchmark of a history has its latest name in the trend, even if it was renamed.
+    # With a single benchmark, the trend uses its latest name, which older files may not have.
     name = names.pop() if len(names) == 1 else str(trend.benchmark)
-    sides = {index: file.measured[name] for index, file in files.items() if name in file.measured}
-    for point in best_points(sides, trend.metric):
-        side = sides[point.version]
-        if trend.metric != MINIMUM and is_known(trend.metric, side):
-            yield point._replace(ends=side.estimate(trend.metric).ends)
+    by_version = {
+        index: file.measured[name] for index, file in files.items() if name in file.measured
+    }
+    for point in best_points(by_version, trend.metric):
+        elections = by_version[point.version]
+        if trend.metric != MINIMUM and is_known(trend.metric, elections):
+            yield point._replace(ends=elections.estimate(trend.metric).ends)
         else:
             yield point

@@ -12,7 +12,7 @@ from .._util.error_messages import listed, show
 from ..comparisons.election_files import match_benchmarks
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, Notice
-from ..readers.benchmark_times import selected_benchmarks
+from ..readers.benchmark_times import selected
 from ..scenarios import builtin
 from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
@@ -149,9 +149,7 @@ def _expected_benchmarks(
     metrics = dict.fromkeys(method.column for method in methods if method.tool)
     if not columns or not metrics:
         return set(stored)
-    return {
-        name for column in columns for name in selected_benchmarks(column, [*stored, *now], metrics)
-    }
+    return {name for column in columns for name in selected(column, [*stored, *now], metrics)}
 
 
 def _benchmark_pairs(

@@ -69,7 +69,7 @@ class RawSide(NamedTuple):
 
     Attributes:
         size: The number of trials, elections or rounds.
-        failures: How many of them found no leader, or failed.
+        failures: How many of them produced no leader, or failed.
         times: Returns the times of a measurement such as election_ms, or None if it has none.
         mean: Returns the mean of a measurement of simulated trials, with its interval.
     """
@@ -95,7 +95,7 @@ class FailureTerms(NamedTuple):
     all_failed: str
 
 
-ELECTION_TERMS = FailureTerms("found no leader", "no election found a leader")
+ELECTION_TERMS = FailureTerms("produced no leader", "no election produced a leader")
 ROUND_TERMS = FailureTerms("failed", "every round failed")
 
 

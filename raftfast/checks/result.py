@@ -175,7 +175,7 @@ class CheckResult:
             room = 1 - self.reference if has_upper_bound else self.reference
             if bound + detectable_change > room:
                 return too_few
-            size = f"{number(100 * (bound + detectable_change), 2)} points"
+            size = f"{number(100 * (bound + detectable_change), 2)} percentage points"
         elif self.reference:
             direction = (
                 f"uniform {direction}"  # A change in only the slowest times can stay hidden.
@@ -183,7 +183,7 @@ class CheckResult:
             size = f"{number(100 * (bound + detectable_change) / abs(self.reference), 2)} %"
         else:
             size = number(bound + detectable_change, 2) + unit_suffix(self.metric)
-        return f"these {self.counted} would probably have shown a {direction} of {size}"
+        return f"these {self.counted} can reliably detect only a {direction} of {size} or more"
 
     @property
     def title(self) -> str:

@@ -21,7 +21,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from .. import engine as engines
-from .._util.interrupts import interruptible
+from .._util.interrupts import run_interruptibly
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Scenario
@@ -110,7 +110,9 @@ class Meter:
 
     def _run(self, count: int) -> float:
         worker = self._worker
-        return interruptible(lambda: _timed(lambda: worker.run(self._seed, 0, count)), worker.stop)
+        return run_interruptibly(
+            lambda: _timed(lambda: worker.run(self._seed, 0, count)), worker.stop
+        )
 
 
 def _timed(work: Callable[[], object]) -> float:

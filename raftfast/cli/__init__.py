@@ -21,7 +21,7 @@ from ..version import VERSION
 from . import repetitions, usage
 from .completion import complete_files
 from .invocation import TYPED
-from .messages import advise, advise_readings
+from .messages import advise_readings, print_advice
 from .options import accept_quiet
 
 _GROUPS = {
@@ -87,7 +87,7 @@ class _Group(click.Group):
             is_quiet = "-q" in words or "--quiet" in words
             for warning in repetitions.warnings(command, words):
                 if not is_quiet:
-                    advise(f"warning: {warning}")
+                    print_advice(f"warning: {warning}")
         return name, command, words
 
     # By default, click prints an empty line on Ctrl-C, and exits with code 1 on a closed pipe.
@@ -172,7 +172,7 @@ def _shown_notices() -> Iterator[None]:
                 show(message, category, *where, **more)
             elif str(message) not in shown:
                 shown.add(str(message))
-                advise(str(message))
+                print_advice(str(message))
 
         warnings.showwarning = show_notice
         yield

@@ -53,10 +53,10 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
 
     If you give one baseline (by default baseline.json) or file of measured times, all its versions
     are read from git. If you give several, they are read in the order in which you list them.
-    Numbered names that the shell has sorted as text are put in numeric order.
+    If the shell has sorted numbered files as text, they are reordered (run2 before run10).
 
     Each folder of benchmark runs counts as one version, and so do consecutive runs of one commit.
-    The folder that pytest-benchmark writes is a history by itself.
+    pytest-benchmark's .benchmarks folder already holds a history, so you can pass it alone.
 
     A step change is a lasting shift that is too large to be sampling error or noise between
     runs.

@@ -16,7 +16,7 @@ from ..output import formats
 from ..output.reports.document import Lines
 from ..scenarios import preset
 from ..scenarios.source import is_preset_name
-from .messages import advise
+from .messages import print_advice
 from .option_types import OUTPUT
 from .scenario_options import ScenarioSource, keys_option
 
@@ -103,11 +103,12 @@ def command(
         text = checklist.workflow(folder)
         lines = [
             f"{path} written: it runs `raftfast check`",
-            "on every pull request. Set RAFTFAST in it to the source that pip should install.",
+            "on every pull request. Edit it, and set RAFTFAST to raftfast's git URL or path.",
             "Then run:",
-            "  raftfast init --check",
-            "  raftfast check --save baseline.json",
         ]
+        if not os.path.exists(_CHECK):
+            lines.append("  raftfast init --check")
+        lines.append("  raftfast check --save baseline.json")
     elif check:
         text = _check_file(base, path) if base else checklist.template()
         named = "" if path == _CHECK else f" {argument}"
@@ -164,7 +165,7 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
     if is_preset_name(word):
         other = f"--check {word} -o {_CHECK}" if is_check else f"{word} -o {_CLUSTER}"
         remedy = f"for the preset, delete that file and run `raftfast init {other}`"
-        advise(f"{word} is taken as a file name; {remedy}")
+        print_advice(f"{word} is taken as a file name; {remedy}")
     return word if out is None else out
 
 

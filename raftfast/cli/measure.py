@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from .._util.units import SHARES, TIMES_MS
+from .._util.units import FRACTION_UNITS, TIMES_MS
 from ..errors import InputError
 from ..output.formats import FORMATS
 from .help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
 from .invocation import is_given
-from .messages import advise, print_message
+from .messages import print_advice, print_message
 from .option_types import OUTPUT, integer_parser, lengths_ms, quantity
 from .options import band_option, examples, format_option, progress_option, quiet_option
 from .output import plot_options, show
@@ -51,7 +51,7 @@ def _latency_ms(text: str) -> float | tuple[float, float]:
 
 
 def _loss(text: str) -> float:
-    fraction = quantity(text, SHARES)
+    fraction = quantity(text, FRACTION_UNITS)
     if fraction is None:
         raise click.BadParameter(f"{text!r} must be a fraction, such as 0.01 or 1%")
     return fraction
@@ -173,8 +173,8 @@ def _loss(text: str) -> float:
     "--check",
     "is_gate",
     is_flag=True,
-    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides. The "
-    "measurement stops early once a breach is certain.",
+    help="Exit with 3 if a later variant is clearly worse than the first, by the criteria of "
+    "`check`. The measurement stops early once a breach is certain.",
 )
 @click.option(
     "--threshold",
@@ -233,7 +233,7 @@ def command(
     freeze       suspend the leader, and restart it later
     pause        suspend the leader, and resume it later
     start        start all servers with empty folders
-    restart      restart a follower; only its links get the latency
+    restart      restart a follower (the latency applies only to its links)
     overlap      kill the next leader before the previous one is back
     restart-all  restart all servers with their data
     isolate      cut off the leader
@@ -257,7 +257,7 @@ def command(
         )
     output = options["output"] or ""
     if output.lower().endswith((".json", ".md", ".db")):
-        advise(f"{output} will be a CSV file; --format sets the format of the summary")
+        print_advice(f"{output} will be a CSV file; --format sets the format of the summary")
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {
         "variables": _pairs(variables, "-p"),

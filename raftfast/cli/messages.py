@@ -19,7 +19,7 @@ def print_message(first: str, *others: str) -> None:
     click.echo(without_commands("\n".join(lines)), err=True)
 
 
-def advise(text: str) -> None:
+def print_advice(text: str) -> None:
     """Write advice to stderr, unless the command was given -q."""
     if not kept_value("quiet"):
         print_message(text)
@@ -50,4 +50,4 @@ def advise_readings() -> None:
 def advise_once(texts: Iterable[str | None]) -> None:
     """Write the texts as advice, skipping repeated and empty texts."""
     for text in dict.fromkeys(filter(None, texts)):
-        advise(text)
+        print_advice(text)

@@ -13,7 +13,7 @@ from .._util.wording import duration
 from ..errors import InputError
 from .help import OUTPUT_SECTION, LongCommand, heading
 from .invocation import divert_prints, kept_value
-from .messages import advise
+from .messages import print_advice
 from .option_types import OUTPUT, percentage, rate
 from .options import RunOptions, examples, per_month, run_options, stall_options
 from .output import output_option, plot_options, show
@@ -48,7 +48,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
         "--save",
         "--plot",
     ),
-    short_help="Find the best timeout strategy at equal needless elections.",
+    short_help="Rank timeout strategies at equal rates of needless elections.",
     epilog=examples(
         "raftfast rank paper",
         "raftfast rank etcd --suite --plot rank.svg",
@@ -99,7 +99,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     help="The rate of needless elections to which every strategy's timeouts are scaled.",
 )
 @stall_options(
-    "How often the leader stalls. The default is 1/day, for a lognormal time with a median of a "
+    "How often the leader stalls. The default is 1/day, with lognormal lengths whose median is a "
     "quarter of the shortest timeout."
 )
 @click.option(
@@ -154,8 +154,8 @@ def command(
     """Rank timeout strategies by how fast they replace a crashed leader.
 
     Any strategy looks faster with shorter timeouts, but then mistakes more stalls for crashes. Each
-    strategy's timeouts are therefore multiplied by the fastest factor that meets --needless, in a
-    cluster that stalls and crashes for years. Each strategy also gets its best parameters.
+    strategy's timeouts are therefore scaled to give the fastest failover within the --needless
+    limit, over years of simulated stalls and crashes. Each strategy also gets its best parameters.
 
     A formula gives each timeout in ms. It can use low_ms and high_ms (the range of timeouts), u (a
     random number from 0 to 1), server, nodes, campaigning, lost, priority, rtt_ms and parameters of
@@ -211,7 +211,7 @@ def command(
 
 
 def _report_estimate(seconds: float) -> None:
-    advise(f"a class is slower than a formula; expect roughly {duration(seconds)}")
+    print_advice(f"a class is slower than a formula; expect roughly {duration(seconds)}")
 
 
 def _bounds(
@@ -247,7 +247,7 @@ def _environments(
             problem = "is what rank chooses, so it cannot be an environment; use --strategy"
             raise InputError(problem, key=key, source=axis.source)
         if is_parameter(key):
-            advise(
+            print_advice(
                 f"warning: each value of {key} is an environment, and the ranking "
                 f"averages over them; to find the best value, use -P {key}=LOW..HIGH"
             )
@@ -274,4 +274,4 @@ def _write(board: Leaderboard, run_args: RunOptions, save: str | None = None) ->
             raise InputError(problem, key="--save")
         with whole_file(save, "--save") as file:
             file.write(winner_file(board.scenario(), save).encode())
-        advise(f"saved {board.standings[0].strategy} as {save}")
+        print_advice(f"saved {board.standings[0].strategy} as {save}")

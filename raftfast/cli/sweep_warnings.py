@@ -9,7 +9,7 @@ from ..scenarios.event_warnings import cumulative_partition_warnings
 from ..scenarios.scenario import Scenario
 from ..sweeps.heartbeats import rounding_notes
 from ..sweeps.specs.spec import Spec
-from .messages import advise, advise_once
+from .messages import advise_once, print_advice
 from .run import equal_timeouts
 
 _CAVEAT_POINTS = 20
@@ -33,7 +33,7 @@ def _warn_equal_timeouts(spec: Spec) -> None:
     for point in spec.distinct_points("timeouts"):
         if warning := equal_timeouts(spec.table("timeouts", point)):
             remedy = "to move the whole range, vary timeouts.election_ms.low"
-            advise(f"point {point}: {warning}; {remedy}")
+            print_advice(f"point {point}: {warning}; {remedy}")
             return
 
 
@@ -41,7 +41,7 @@ def _warn_late_events(spec: Spec) -> None:
     """Warn once if the trials of some points end before one of their events."""
     for point in sorted({*spec.distinct_points("scenario"), *spec.distinct_points("stop")}):
         for warning in late_events(spec.table("scenario", point), spec.table("stop", point)):
-            advise(f"point {point}: {warning}")
+            print_advice(f"point {point}: {warning}")
             return
 
 

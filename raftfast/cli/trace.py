@@ -11,7 +11,7 @@ from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
 from .help import LongCommand, heading
-from .messages import advise
+from .messages import print_advice
 from .option_types import integer_parser
 from .options import RunOptions, examples, run_options
 from .output import plot_options, show
@@ -63,7 +63,7 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
     """
     scenario = source.load()
     if scenario.strategy_note:
-        advise(scenario.strategy_note)
+        print_advice(scenario.strategy_note)
     from ..output.reports.trace import TraceReport
     from ..runs.traces.trace import trace
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import click
 
 from .._util.command_lines import quoted
-from .._util.error_messages import close_name, hint
+from .._util.error_messages import closest_match, hint
 
 _NAME = "raftfast"
 _COMMAND_HINTS = {
@@ -22,7 +22,7 @@ MEASURE_THEN_CHECK = f"measure with -o new.csv, and then run {_NAME} check new.c
 _REDIRECT_HINT = "redirect the output, as in --format json > FILE"
 _OPTION_HINTS = {
     ("sweep", "--by"): f"did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?",
-    ("rank", "--scenario"): "a ranking always has stalls and crashes of the leader",
+    ("rank", "--scenario"): "rank always simulates leader stalls and crashes",
     ("init", "--scenario"): f"for a scenario file, run {_NAME} init PRESET -o FILE",
     ("init", "--sweep"): "a sweep file is the default",
     ("check", "-o"): f"save a baseline with --save, or {_REDIRECT_HINT}",
@@ -54,10 +54,10 @@ _OPTION_SYNONYMS = {
 """The names that other tools use for some options."""
 
 
-def usage_error_line(error: click.UsageError, words: Sequence[str]) -> str:
+def usage_error_line(error: click.UsageError, argv: Sequence[str]) -> str:
     """Return the message for a usage error, in the form "command: option: problem; hint"."""
     # Click sets no context if an option lacks its value.
-    command = error.ctx.command_path if error.ctx else " ".join([_NAME, *words[:1]])
+    command = error.ctx.command_path if error.ctx else " ".join([_NAME, *argv[:1]])
     problem = " ".join(_problem(error).split())
     message = f"{command}: {problem}"
     if not problem.endswith("?"):
@@ -69,15 +69,15 @@ def unknown_command(name: str, commands: Sequence[str]) -> str:
     """Return the message for an unknown command, suggesting the command that was probably meant."""
     if name in _COMMAND_HINTS:
         return f"{name}: unknown command; {_COMMAND_HINTS[name]}"
-    otherwise = f"must be one of {', '.join(commands)}"
+    fallback = f"must be one of {', '.join(commands)}"
     if name.endswith(".toml"):
-        otherwise = f"to simulate a file: {_NAME} run {quoted(name)}"
-    return f"{name}: unknown command; {hint(name, commands, otherwise)}"
+        fallback = f"to simulate a file: {_NAME} run {quoted(name)}"
+    return f"{name}: unknown command; {hint(name, commands, fallback)}"
 
 
-def unicode_dash_error(words: Sequence[str]) -> str | None:
+def unicode_dash_error(argv: Sequence[str]) -> str | None:
     """Return an error message if an option begins with a typographic dash, and otherwise None."""
-    for word in words:
+    for word in argv:
         if re.match("[\u2012-\u2015\u2212][a-z]", word):
             name = word.partition("=")[0][1:]
             dashes = "-" if len(name) == 1 else "--"
@@ -111,7 +111,7 @@ def _display_name(param: click.Parameter) -> str:
     if isinstance(param, click.Option):
         long_names = [name for name in param.opts if name.startswith("--")]
         return long_names[0] if long_names else param.opts[0]
-    return (param.metavar or param.human_readable_name).strip("[].")
+    return (param.metavar or param.human_readable_name).strip("[]. ")
 
 
 def _suggestion(error: click.NoSuchOption) -> str:
@@ -126,7 +126,7 @@ def _suggestion(error: click.NoSuchOption) -> str:
     if "-p" in option_names and (key := _matching_key(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
     names = [name[2:] for name in option_names if name.startswith("--")]
-    if near := close_name(error.option_name.lstrip("-"), names):
+    if near := closest_match(error.option_name.lstrip("-"), names):
         return f"; did you mean --{near}?"
     for name, synonyms in _OPTION_SYNONYMS.items():
         if error.option_name in synonyms and name in option_names:
@@ -139,10 +139,10 @@ def _matching_key(option: str) -> str | None:
     """Return the setting or the scenario key that an option's name abbreviates."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
-    from ..scenarios.short_keys import key_among
+    from ..scenarios.short_keys import resolve_key
 
     name = option.lstrip("-")
     if name in known():
         return name
     short_key = "lease" if name == "clients" else name.replace("-", "_")
-    return key_among(short_key, KEYS)
+    return resolve_key(short_key, KEYS)

@@ -112,7 +112,7 @@ def measured_metrics(extra: Sequence[str]) -> list[str]:
     extra = [full_metric(name) for name in extra]
     for name in extra:
         if name not in DEFAULT_REQUEST and not is_measured(name):
-            raise Origin("metrics").wrong(name, f"is not measured; use {MEASURED_EXAMPLES}")
+            raise Origin("metrics").wrong(name, f"not a measured metric; use {MEASURED_EXAMPLES}")
     measured = [name for name in extra if is_measured(name)]
     return list(dict.fromkeys([*USUAL_METRICS, *measured]))
 

@@ -55,16 +55,16 @@ _HEADLINE = {
 @cache
 def names() -> Sequence[str]:
     """Return the name of every metric that can be compared, in output order."""
-    listed: list[str] = []
+    result: list[str] = []
     for name in TIMES:
-        listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
+        result += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
         if name == "election_ms":
-            listed += PAIRWISE_METRICS
+            result += PAIRWISE_METRICS
     for name in COUNTS:
-        listed += (f"{name}.{mean}" for mean in _MEANS)
-    listed += (f"rate.{name}" for name in RATES)
-    listed.append("rate.availability")
-    return tuple(listed)
+        result += (f"{name}.{mean}" for mean in _MEANS)
+    result += (f"rate.{name}" for name in RATES)
+    result.append("rate.availability")
+    return tuple(result)
 
 
 def is_rate(metric: str) -> bool:
@@ -79,10 +79,10 @@ def unrestricted_name(metric: str) -> str:
 
 def is_headline(metric: str, main_time: str) -> bool:
     """Return whether a metric is displayed by default, when the user requests no metrics."""
-    named = Metric.of(unrestricted_name(metric))
-    if named.column in (main_time, "election_ms", "unavailable_ms"):
-        return named.statistic in ("mean", "p99", "p99.9")
-    return named.name in _HEADLINE
+    parsed = Metric.of(unrestricted_name(metric))
+    if parsed.column in (main_time, "election_ms", "unavailable_ms"):
+        return parsed.statistic in ("mean", "p99", "p99.9")
+    return parsed.name in _HEADLINE
 
 
 @dataclass(frozen=True)
@@ -97,18 +97,18 @@ class Named:
         return metric in self.metrics or metric in self.extra
 
 
-def choose(asked: Sequence[str], *, key: str = "metrics") -> MetricFilter:
+def select_metrics(requested: Sequence[str], *, key: str = "metrics") -> MetricFilter:
     """Return a function that selects the requested metrics.
 
-    `asked` may contain metrics such as "election_ms.p99", groups such as "election_ms" or "rate",
-    and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
-    were censored. Raises InputError for `key` if a metric is unknown.
+    `requested` may contain metrics such as "election_ms.p99", groups such as "election_ms" or
+    "rate", and "all". Requesting a mean also selects the restricted mean, which replaces the mean
+    if trials were censored. Raises InputError for `key` if a metric is unknown.
     """
     available = names()
-    asked = [full_metric(name) for name in asked]
+    requested = [full_metric(name) for name in requested]
     chosen: set[str] = set()
-    extra = [name for name in asked if name not in available and _is_computable(name)]
-    for name in asked:
+    extra = [name for name in requested if name not in available and _is_computable(name)]
+    for name in requested:
         if name in extra:
             continue
         matching = [metric for metric in available if _matches(metric, name)]
@@ -119,13 +119,13 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> MetricFilter:
             )
             raise Origin(key).wrong(name, f"unknown metric; {suggestion}")
         chosen.update(matching)
-    columns = frozenset(Metric.of(name).column for name in asked if name != ALL)
+    columns = frozenset(Metric.of(name).column for name in requested if name != ALL)
     return Named(frozenset(chosen), tuple(dict.fromkeys(extra)), columns)
 
 
 def _is_computable(metric: str) -> bool:
-    named = Metric.of(metric)
-    return named.is_computable and not named.end
+    parsed = Metric.of(metric)
+    return parsed.is_computable and not parsed.end
 
 
 def _matches(metric: str, name: str) -> bool:
@@ -136,5 +136,7 @@ def split(text: str) -> list[str]:
     return [name.strip() for name in text.split(",") if name.strip()]
 
 
-def no_metrics_error(asked: Iterable[str]) -> InputError:
-    return Origin("metrics").wrong(", ".join(asked), "not measured under these stop rules")
+def no_metrics_error(requested: Iterable[str]) -> InputError:
+    return Origin("metrics").wrong(
+        ", ".join(requested), "not available with this scenario's stop rule"
+    )

@@ -18,6 +18,7 @@ from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._util.aliases import Progress
+from .._util.arguments import caller_origin
 from .._util.array_types import Floats
 from .._util.error_messages import Origin, hint
 from .._util.processes import each_result
@@ -26,7 +27,7 @@ from ..errors import InputError
 from ..runs.meaning import inapplicability, warn_of_inapplicable_metrics
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
-from ..scenarios.short_keys import key_among
+from ..scenarios.short_keys import resolve_key
 from ..statistics.columns import run_digest
 from ..statistics.differences import UNKNOWN, Difference, Ends, quotient
 from ..statistics.intervals import Z
@@ -119,12 +120,13 @@ def compare_points(
     `jobs` apply only if there are more than ALL_METRICS_MAX pairs.
     """
     check_options(band, correction, None)
-    by = key_among(by, result.keys_swept) or by
+    by = resolve_key(by, result.keys_swept) or by
     metrics = [full_metric(name, result.main_time) for name in metrics]
     keys = result.keys_swept
     if by not in keys:
-        raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
-    chosen = metric_names.choose(metrics) if metrics else None
+        remedy = hint(by, keys, f"the sweep varies {', '.join(keys)}")
+        raise caller_origin("by").wrong(by, f"not a swept key; {remedy}")
+    chosen = metric_names.select_metrics(metrics) if metrics else None
     groups = _groups(result, by, where)
     if where and not groups:
         raise InputError(f"no finished point has {' and '.join(where)}", key="where")

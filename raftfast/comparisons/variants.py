@@ -132,7 +132,7 @@ def _has_strategy(bases: Sequence[Any], common: Source) -> bool:
 def _base_source(base: Any, common: AnySource) -> AnySource:
     if base is None:
         return common
-    if not isinstance(base, str) or builtin.is_name(base):
+    if not isinstance(base, str) or builtin.is_builtin(base):
         return replace(common, given=base)
     if is_file(base):
         if is_database(base):
@@ -149,7 +149,7 @@ def _kind(base: Any) -> str:
     """Return the key by which several bases of this kind vary."""
     if isinstance(base, os.PathLike):
         return "file"
-    if not isinstance(base, str) or builtin.is_name(base):
+    if not isinstance(base, str) or builtin.is_builtin(base):
         return "scenario"
     return "file" if is_file(base) else "preset"
 

@@ -114,7 +114,9 @@ class SuiteRun:
         self._collect(session, size, "calibration")
         times_ms = [row.failover_ms or 1.0 for row in session.measured[0].failovers]
         if (unit_ms := median_low(times_ms)) == math.inf:
-            problem = f"most failovers of {first.name} found no leader within {first.limit_s:g} s"
+            problem = (
+                f"most failovers of {first.name} produced no leader within {first.limit_s:g} s"
+            )
             raise RunError(f"--suite: {problem}; put a working build first, or raise limit_s")
         return _rounded(unit_ms)
 

@@ -65,7 +65,7 @@ class GateRules:
         """
         first, *others = variants
         method = msgspec.structs.replace(first.method, looks=_INTERIM_LOOKS)
-        # Add a perfect row, because a check fails if no election found a leader, and the next row
+        # Add a perfect row, because a check fails if no election succeeded, and the next row
         # could still change that.
         flawless = Failover(0.0, failover_ms=0.0)
         best_cases = [

@@ -178,7 +178,7 @@ class LeaderboardReport(Report):
             return [f"{names} {verb} not verified under cut links or in a full simulation."]
         subject = "the winner" if len(winners) == 1 else "the winners"
         confirmation = "A full simulation confirmed the result"
-        return [f"{confirmation}, and {subject} passed a search for lasting faults."]
+        return [f"{confirmation}, and {subject} passed the tests with lasting faults."]
 
     def _audits(self) -> list[str]:
         texts = []
@@ -234,9 +234,9 @@ class LeaderboardReport(Report):
         text += "" if self.is_single else ", as geometric means over the environments"
         text += '. "tail" is the mean of the slowest 10 %, and +/- gives a 95 % interval.'
         if self.is_single:
-            text += " The factor is timeouts.scale."
+            text += " The factor (timeouts.scale) multiplies the timeouts."
         if len({standing.place for standing in self.ranked}) < len(self.ranked):
-            text += " Strategies with the same place tie."
+            text += " Equal ranks are ties."
         if any(standing.on_bounds for standing in self.board.standings):
             text += " A value with * lies on a bound of the search."
         return [Aside(text)]
@@ -302,8 +302,8 @@ class LeaderboardReport(Report):
                 notes.append(Hint(f"To search further, add {keys}."))
             if any(fit.saved_scale > 1.002 * fit.scale for fit in standing.fits.values()):
                 notes.append(
-                    "Timeouts are whole ticks, so the results are interpolated between two steps "
-                    "of the factor. The timeouts shown are rounded up to the next step."
+                    "Timeouts must be whole ticks, so the results are interpolated between the two "
+                    "nearest valid timeouts. The longer ones are shown."
                 )
         larger = [
             standing.strategy
@@ -318,7 +318,7 @@ class LeaderboardReport(Report):
             )
         if board.stalls is None:
             notes.append(
-                "The lengths of the stalls are an assumption: their median is a quarter of the "
+                "No stall lengths were given, so their median is assumed to be a quarter of the "
                 "shortest timeout."
             )
             notes.append(Hint("To describe your cluster, add --stalls and --stall-ms."))
@@ -355,7 +355,7 @@ def passed_checks(standing: Standing, checks: Verification) -> list[str]:
     ]
     if checks.shared_faults:
         faults = counted(checks.shared_faults, "fault")
-        texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
+        texts.append(f"Under {faults}, even uniform timeouts can be left without a working leader.")
     return texts
 
 

@@ -41,9 +41,10 @@ _EVENT_BUDGET = 4e7
 _PYTHON_EVENTS = 4e6
 """The budget of a strategy's audit, in all environments together. Python code is slower."""
 _CLUSTERS = 6
-"""A crash can reset a drift, so each audited crash needs a cluster of its own."""
+"""A crash can reset state that a strategy builds up, so each audited crash gets a new cluster."""
 _EARLY_CRASHES = 3
-"""Each further cluster gets one more, because a strategy may elect its leaders in a cycle."""
+"""The number of warm-up crashes. Cluster i gets i more, so that a strategy that elects its leaders
+in a cycle is sampled at different points of that cycle."""
 _ALPHA = 2e-4
 """A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
 _TIME_SLACK = 1.1
@@ -51,9 +52,11 @@ _RATE_SLACK = 1.5
 """The audit allows these multiples of the ranked values, which are estimates themselves."""
 _UNAVAILABLE_MIN = 0.5
 _EXCESS_UNAVAILABLE_MIN = 0.25
-"""A fault counts if the cluster is unavailable most of the time, and for 25 percentage points more
-than with uniform timeouts. Clusters that flap alike differ by less."""
-_SCREEN_ERROR = 0.1  # A screen seldom understates the unavailable fraction by more.
+"""A fault counts against a strategy if the cluster is unavailable for more than 50 % of the time,
+and for 25 percentage points more than with uniform timeouts. Smaller gaps also occur between two
+clusters that lose their leaders equally often."""
+_SCREEN_ERROR = 0.1
+"""The quick estimate of `Judge.screen` is seldom more than this below the unavailable fraction."""
 _SLOW_RECOVERY_RATIO = 3
 """A recovery is reported if it takes this many times as long as with uniform timeouts."""
 _SPIKES_FRACTION = 0.1
@@ -61,7 +64,7 @@ _SPIKES_FRACTION = 0.1
 
 
 class Audit(NamedTuple):
-    """The result of full simulations that each lasted `each_ms` and then lost their leader.
+    """The result of full simulations, each of which runs for `each_ms` before its leader crashes.
 
     `failover_ms` is their mean failover, and is infinite if a cluster elected no leader.
     """
@@ -98,9 +101,9 @@ class Verification:
 
     Attributes:
         scopes: What the search for faults tried, by the number of servers.
-        shared_faults: How many faults leave no working leader with uniform timeouts either.
+        shared_faults: The number of faults from which uniform timeouts also fail to recover.
         stuck: The smallest fault under which only uniform timeouts have a working leader.
-        pre_vote_helps: Whether no fault is left with pre-vote and check-quorum, or None.
+        pre_vote_helps: Whether pre-vote and check-quorum fix every failure, or None if not tested.
         slow: A loss of servers from which the strategy recovers only slowly, or None.
         flaw: A known weakness of a named strategy that passed, or an empty string.
     """
@@ -120,7 +123,7 @@ class Verification:
     @property
     def problem(self) -> str | None:
         if self.stuck:
-            return f"can stay without a working leader ({self.stuck.fault})"
+            return f"can be left without a working leader ({self.stuck.fault})"
         if any(audit.contradicts for audit in self.audits):
             return "does worse in a full simulation than in the ranking"
         return None
@@ -149,7 +152,7 @@ def verify_strategy(
     jobs: int | None,
     progress: Progress | None = None,
 ) -> Verification:
-    """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
+    """Audit a fitted strategy in each environment, and search for faults once per cluster size."""
     verification = Verification((), {})
     for name, scenario in scenarios.items():
         events = (_PYTHON_EVENTS if scenario.timeouts.code else _EVENT_BUDGET) / len(scenarios)
@@ -158,15 +161,15 @@ def verify_strategy(
         if verification.problem:
             return verification
     for scenario in scenarios.values():
-        known = all_strategies().get(scenario.timeouts.strategy or "")
-        if known and scenario.protocol.pre_vote == "off":
-            verification = replace(verification, flaw=known.flaw)
+        named_strategy = all_strategies().get(scenario.timeouts.strategy or "")
+        if named_strategy and scenario.protocol.pre_vote == "off":
+            verification = replace(verification, flaw=named_strategy.flaw)
         if not verification.stuck and scenario.cluster.nodes not in verification.scopes:
             verification = _search_faults(verification, scenario, jobs, progress)
             if verification.stuck and (with_pre_vote := _with_pre_vote(scenario)):
-                again = _search_faults(Verification((), {}), with_pre_vote, jobs, progress)
+                retry = _search_faults(Verification((), {}), with_pre_vote, jobs, progress)
                 verification = replace(
-                    verification, pre_vote_helps=not (again.stuck or again.shared_faults)
+                    verification, pre_vote_helps=not (retry.stuck or retry.shared_faults)
                 )
     return verification
 
@@ -174,25 +177,26 @@ def verify_strategy(
 def _search_faults(
     verification: Verification, scenario: Scenario, jobs: int | None, progress: Progress | None
 ) -> Verification:
-    """Find the worst of the smallest faults under which the strategy is stuck."""
+    """Find the smallest faults that leave the strategy without a leader, and keep the worst one."""
     judge = Judge(scenario)
     faults, scope = judge.faults()
     # In a blackout, every server loses many campaigns, and a strategy must not give up then.
-    crashes = (forms[0] for forms in faults if forms[0].leader in forms[0].down)
+    crashes = (variants[0] for variants in faults if variants[0].leader in variants[0].down)
     faults = [[crash._replace(has_blackout=True)] for crash in islice(crashes, 1)] + faults
     verification = replace(
         verification, scopes={**verification.scopes, scenario.cluster.nodes: scope}
     )
-    # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
+    # Give uniform timeouts the strategy's shortest timeout rather than its factor, because a
+    # formula can cancel the factor out.
     scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
-    blame = partial(_find_strategy_failure, judge, uniform)
-    with closing(each_result(blame, faults, jobs, in_order=True)) as blamed:
-        for tried, (forms, (fault, is_shared)) in enumerate(blamed, 1):
+    find_failure = partial(_find_strategy_failure, judge, uniform)
+    with closing(each_result(find_failure, faults, jobs, in_order=True)) as results:
+        for tried, (variants, (fault, uniform_fails)) in enumerate(results, 1):
             if progress:
                 progress(tried, len(faults))
             worst = verification.stuck
-            if worst and (worst.unavailable == 1 or forms[0].size > worst.fault.size):
+            if worst and (worst.unavailable == 1 or variants[0].size > worst.fault.size):
                 break
             if fault:
                 finding = judge(fault)
@@ -200,7 +204,7 @@ def _search_faults(
                 if finding.unavailable > worst_fraction:
                     verification = replace(verification, stuck=finding)
             verification = replace(
-                verification, shared_faults=verification.shared_faults + is_shared
+                verification, shared_faults=verification.shared_faults + uniform_fails
             )
     if verification.stuck or verification.slow:
         return verification
@@ -208,9 +212,10 @@ def _search_faults(
 
 
 def _slow_recovery(judge: Judge, uniform: Judge, scenario: Scenario) -> SlowRecovery | None:
-    """Crash the usual winner, then its successor, and so on. The last successor only falls behind.
+    """Crash the usual winner, then its successor, and so on, to find a slow recovery.
 
-    The search for faults judges a late window, so it accepts a leader that comes after 99 timeouts.
+    If one more crash would lose the quorum, that server gets a stale log instead. The search for
+    faults looks only at the end of each run, so it accepts a recovery that takes 99 timeouts.
     """
     cluster = scenario.cluster
     first = next(i for i in cluster.voters if i not in cluster.witnesses)
@@ -242,18 +247,18 @@ def _recovery(judge: Judge, fault: Fault) -> tuple[float, int]:
 
 
 def _find_strategy_failure(
-    judge: Judge, uniform: Judge, forms: list[Fault]
+    judge: Judge, uniform: Judge, variants: list[Fault]
 ) -> tuple[Fault | None, bool]:
-    """Return a form of a fault that only the strategy fails, and whether uniform fails any form."""
-    is_shared = False
-    for fault in forms:
+    """Return a variant of a fault that breaks only the strategy, and whether any breaks uniform."""
+    uniform_fails = False
+    for fault in variants:
         if (
             at_most := judge.screen(fault, _UNAVAILABLE_MIN - _SCREEN_ERROR) + _SCREEN_ERROR
         ) <= _UNAVAILABLE_MIN:
             continue
         reference = uniform(fault)
         if reference.outcome == NO_LEADER:
-            is_shared = True
+            uniform_fails = True
         elif at_most >= reference.unavailable + _EXCESS_UNAVAILABLE_MIN:
             finding = judge(fault)
             lacks_leader = finding.outcome == NO_LEADER or finding.unavailable > _UNAVAILABLE_MIN
@@ -261,8 +266,8 @@ def _find_strategy_failure(
                 lacks_leader
                 and finding.unavailable >= reference.unavailable + _EXCESS_UNAVAILABLE_MIN
             ):
-                return fault, is_shared
-    return None, is_shared
+                return fault, uniform_fails
+    return None, uniform_fails
 
 
 def _with_pre_vote(scenario: Scenario) -> Scenario | None:
@@ -290,7 +295,7 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
             crashes = episodes(c.FAULT_CRASH, np.zeros(_EARLY_CRASHES + trial + 1))
             crashes[:, c.EPISODE_QUIET] = ns((1 + phase) * timeout_ms)
             crashes[-1, c.EPISODE_QUIET] += ns(each_ms)
-            worker.build()  # A driver leaves the time limit of its ensemble at the end of its run.
+            worker.build()  # Rebuild, because the previous run changed the ensemble's time limit.
             driver = engine.load().LongRun(worker.ensemble, ns(timeout_ms), 0)
             driver.run(scenario.seed, trial, crashes.reshape(-1).data, len(crashes))
             if worker.ensemble.status == c.STATUS_RUNNING:
@@ -300,24 +305,26 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     times_ms = rows[:, c.EPISODE_FAILOVER] / NS_PER_MS
     times_ms[times_ms <= 0] = math.inf
     slack = _TIME_SLACK * fit.saved_scale / fit.scale
-    shares = (
+    tail_bounds = (
         (expectation.failover_tail_ms_ci95_high, TAIL),
         (expectation.failover_p99_ms_ci95_high, 0.01),
     )
     is_slower = any(
-        binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, share) < _ALPHA
-        for ms, share in shares
+        binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, fraction) < _ALPHA
+        for ms, fraction in tail_bounds
     )
     needless = int(rows[:, c.EPISODE_QUIET_CHANGES].sum())
     expected = _RATE_SLACK * limit * _CLUSTERS * each_ms / MONTH_MS
-    is_restless = poisson_tail(needless, expected) < _ALPHA
+    has_excess_elections = poisson_tail(needless, expected) < _ALPHA
     has_spikes = _spikes_per_month(scenario) > _SPIKES_FRACTION * limit
     mean_ms = float(times_ms.mean())
-    return Audit(name, _CLUSTERS, each_ms, mean_ms, needless, is_slower, is_restless, has_spikes)
+    return Audit(
+        name, _CLUSTERS, each_ms, mean_ms, needless, is_slower, has_excess_elections, has_spikes
+    )
 
 
 def _spikes_per_month(scenario: Scenario) -> float:
-    """Estimate how often delays alone keep all heartbeats from a follower until its timeout."""
+    """Estimate how often a follower times out only because heartbeats are delayed."""
     timeouts = follower_timeouts(scenario)
     network = scenario.network
     spare_ms = np.arange(timeouts.shortest_ms - timeouts.heartbeat_ms, 0, -timeouts.heartbeat_ms)

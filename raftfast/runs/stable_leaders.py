@@ -6,7 +6,7 @@ from functools import partial
 
 import numpy as np
 
-from .._util.interrupts import interruptible
+from .._util.interrupts import run_interruptibly
 from ..statistics.columns import COLUMNS
 from .result import Result
 from .worker import Worker
@@ -26,7 +26,7 @@ def count_without_quorum(result: Result) -> int:
         to_replay = np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
     worker = Worker(result.configure(result.scenario), result.backend)
     for trial in to_replay.tolist():
-        values, _ = interruptible(partial(worker.run, result.seed, trial, 1), worker.stop)
+        values, _ = run_interruptibly(partial(worker.run, result.seed, trial, 1), worker.stop)
         elected_ns = int(values[COLUMNS.index("election_ms"), 0])
         if 0 <= elected_ns < worker.ensemble.availability.available_since_ns:
             count += 1

@@ -38,7 +38,7 @@ def names() -> list[str]:
 def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
     """Return the description of a built-in scenario, in seconds if the unit is known.
 
-    `place` is the place that site-loss takes down, if the servers have places.
+    `place` is the location that site-loss takes down, if network.places is set.
     """
 
     def time(units: re.Match[str]) -> str:
@@ -51,25 +51,25 @@ def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
     return _UNITS.sub(time, template).replace("{place}", place)
 
 
-def has_times(name: str | None) -> bool:
+def uses_time_unit(name: str | None) -> bool:
     """Return whether a built-in scenario depends on the time unit."""
     return name not in (None, "leader-crash")
 
 
-def is_name(argument: object) -> bool:
+def is_builtin(argument: object) -> bool:
     """Return whether an argument names a built-in scenario. A file takes precedence."""
     return isinstance(argument, str) and argument in names() and not os.path.isfile(argument)
 
 
 def check_name(name: str) -> None:
-    at = Origin("scenario")
+    origin = Origin("scenario")
     if name in ("cold-start", "steady"):
         remedy = f"-p scenario.kind={name}" if is_command() else f"kind={name!r}"
-        raise at.wrong(name, f"is a kind of start; use {remedy}")
+        raise origin.wrong(name, f"a value of scenario.kind, not a built-in scenario; use {remedy}")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
         suggestion = f"did you mean {joined(near, 'or')}? " if near else ""
-        raise at.wrong(name, f"unknown scenario; {suggestion}scenarios: {', '.join(names())}")
+        raise origin.wrong(name, f"unknown scenario; {suggestion}scenarios: {', '.join(names())}")
 
 
 def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = ()) -> Tables:
@@ -102,25 +102,25 @@ def events_with_learners_counted(name: str, cluster: Cluster, unit_ms: float) ->
     return None if earlier == tables(name, cluster, unit_ms)["scenario"]["event"] else earlier
 
 
-def infer_unit_ms(name: str, values: Tables, likely_ms: float) -> float:
+def infer_unit_ms(name: str, values: Tables, default_ms: float) -> float:
     """Infer the time unit of a built-in scenario from its stored `values`.
 
-    Releases before 0.6.0 did not store the unit. The result is `likely_ms` if the values agree with
-    it, or if they describe another fault.
+    Releases before 0.6.0 did not store the unit. The result is `default_ms` if the values agree
+    with it, or if they describe another fault.
     """
     from .schema import Cluster, check_value
 
     stored = dict(_leaves(values))
     cluster = Cluster(nodes=check_value("cluster.nodes", values.get("cluster.nodes")))
     # Find a value that depends on the unit, by comparing the tables for two units.
-    once = dict(_leaves(_BUILTIN[name](cluster, 1)))
-    twice = dict(_leaves(_BUILTIN[name](cluster, 2)))
-    path = next(path for path in once if once[path] != twice[path])
+    at_unit_1 = dict(_leaves(_BUILTIN[name](cluster, 1)))
+    at_unit_2 = dict(_leaves(_BUILTIN[name](cluster, 2)))
+    path = next(path for path in at_unit_1 if at_unit_1[path] != at_unit_2[path])
     time_ms = stored.get(path)
     if not isinstance(time_ms, int | float) or time_ms <= 0:
-        return likely_ms
-    unit_ms: float = round(time_ms / once[path], 6)
-    return likely_ms if math.isclose(unit_ms, likely_ms, abs_tol=1e-6) else unit_ms
+        return default_ms
+    unit_ms: float = round(time_ms / at_unit_1[path], 6)
+    return default_ms if math.isclose(unit_ms, default_ms, abs_tol=1e-6) else unit_ms
 
 
 def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
@@ -210,7 +210,7 @@ def _slow_disk(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _flaky_link(cluster: Cluster, unit_ms: float) -> Tables:
-    """Half of all messages from and to server 0 are lost, during the whole trial of {60}."""
+    """Half of all messages to and from server 0 are lost throughout the trial ({60})."""
     link = {"from": 0, "to": list(range(1, cluster.nodes)), "loss": 0.5}
     return {**_steady(60 * unit_ms), "network": {"link": [link]}}
 
@@ -222,7 +222,7 @@ def _rejoin(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
-    """The servers are down in turn for {3}, {10} apart; the leader hands over and goes last."""
+    """Every {10}, one server goes down for {3}; the leader hands over and goes last."""
     spacing_ms = _spacing_ms(cluster, unit_ms)
     leader = _leader(cluster, max)
     eligible = set(cluster.running) - set(cluster.witnesses) - set(cluster.learners)

@@ -191,7 +191,7 @@ class Description:
         tables = builtin.tables(fault, cluster, unit_ms, places)
         source = f"scenario {fault}"
         values = flatten(tables, source)
-        if not builtin.has_times(fault):
+        if not builtin.uses_time_unit(fault):
             return Layer(source, Path(), values, fault)
         # Leave the default unit implicit, so that a saved copy works with other built-in scenarios.
         if self.time_unit_ms:

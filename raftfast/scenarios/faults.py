@@ -43,7 +43,7 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
 
 def has_lasting_fault(scenario: Scenario) -> bool:
     """Return whether a built-in scenario other than leader-crash has been applied."""
-    return any(builtin.has_times(layer.fault) for layer in scenario.description.base)
+    return any(builtin.uses_time_unit(layer.fault) for layer in scenario.description.base)
 
 
 def without_fault(scenario: Scenario) -> Scenario:

@@ -19,7 +19,7 @@ from .event_fields import key_shape
 from .given import SETTINGS
 from .layers import read_toml, to_builtin_types
 from .schema import FORMULA, KEYS, PARAMETERS, STRATEGY, TABLES
-from .short_keys import full_key, key_among
+from .short_keys import full_key, resolve_key
 
 KEYWORDS = "replace"
 """The source that error messages name for values from keyword arguments."""
@@ -91,7 +91,7 @@ def as_parameter(key: str, formulas: Iterable[object]) -> str:
     if not any(key in re.findall(r"\w+", text) for text in texts):
         return key
     with suppress(InputError):  # An ambiguous name does not count as a key.
-        if key_among(key, (*_RESERVED, *settings.known())):
+        if resolve_key(key, (*_RESERVED, *settings.known())):
             return key
     return f"{PARAMETERS}.{key}"
 

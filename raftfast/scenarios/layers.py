@@ -153,6 +153,9 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
         elif key == "scenario" and isinstance(value, str):
             remedy = 'set kind = "leader-crash", or choose a built-in scenario with --scenario'
             raise Origin(key, source).wrong(value, f"must be a table, [scenario]; {remedy}")
+        elif key == "node" and type(value) is int:
+            problem = f"must be a table, [node], not a number; did you mean nodes={value}?"
+            raise Origin(key, source).wrong(value, problem)
         elif name and key in TABLES:
             yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
         elif event_fields.is_below_events(key) or event_fields.is_table_of_fields(key, value):

@@ -12,7 +12,7 @@ from functools import cache
 from .._util.error_messages import Origin
 from .._util.units import (
     COUNTS,
-    SHARES,
+    FRACTION_UNITS,
     TIMES_MS,
     int_if_whole,
     parse,
@@ -134,6 +134,6 @@ def _converted(name: str, value: object) -> object:
         count_text, period_ms = rate
         count = parse(count_text, COUNTS)
         return value if count is None else integer(count * 1000 / period_ms)
-    units = TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}
+    units = TIMES_MS if name.endswith("_ms") else {**COUNTS, **FRACTION_UNITS}
     number = parse(value, units, bare=None)
     return value if number is None else integer(number)

@@ -20,7 +20,7 @@ _EVENT_KEY = re.compile(r"(?:scenario\.)?event(\[[^.]*\])?(?:\.([^.]+)(\..+)?)?"
 _SYNONYMS = {"servers": "nodes", "prevote": "pre_vote", "scenario": "under"}
 
 
-def key_among(name: str, keys: Iterable[str]) -> str | None:
+def resolve_key(name: str, keys: Iterable[str]) -> str | None:
     """Return the key that ends in `name`, in which `_ms` is optional, or None if there is none.
 
     The index of an event is optional, too. The least nested key wins, and then the exact spelling.
@@ -81,18 +81,18 @@ def full_key(name: str) -> str:
     """
     if match := _EVENT_KEY.fullmatch(name):
         index, field, rest = match.groups("")
-        field = key_among(field, FIELDS) or field
+        field = resolve_key(field, FIELDS) or field
         return f"{EVENTS}{index}.{field}{rest}".removesuffix(".")
     parts = name.split(".")
     for length in (3, 2, 1):
         start = ".".join(parts[:length])
         if start in KEYS or start in TABLES or start == "strategy":
             return name
-        if key := key_among(start, (*KEYS, *PART_KEYS)):
+        if key := resolve_key(start, (*KEYS, *PART_KEYS)):
             return ".".join([key, *parts[length:]])
-    if key := key_among(name, _parameter_keys()):
+    if key := resolve_key(name, _parameter_keys()):
         return key
-    if key_among(parts[0], FIELDS):
+    if resolve_key(parts[0], FIELDS):
         return full_key(f"{EVENTS}.{name}")
     return name
 

@@ -66,7 +66,7 @@ def sort_argument(argument: str | None, preset: str | None, fault: str | None) -
     """Return the file, the preset and the built-in scenario. `argument` can be any of them."""
     if preset is None and is_preset_name(argument):
         return SortedArguments(None, argument, fault)
-    if fault is None and builtin.is_name(argument):
+    if fault is None and builtin.is_builtin(argument):
         return SortedArguments(None, preset, argument)
     return SortedArguments(argument, preset, fault)
 

@@ -247,7 +247,7 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
         classes = [
             f"{path}:{key}" for key, value in vars(module).items() if _is_strategy(key, value)
         ]
-        problem = f"does not define {name}" if name else "needs the name of a class"
+        problem = f"does not define {name}" if name else "the class name is missing"
         remedy = "no class has a method timeout_ms, or derives from raftfast.Rules"
         if classes:
             remedy = f"use {joined(classes, 'or')}"

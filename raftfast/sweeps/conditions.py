@@ -9,8 +9,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._util.error_messages import Origin, show
-from .._util.units import COUNTS, SHARES, TIMES_MS, int_if_whole, parse, split
+from .._util.arguments import caller_origin
+from .._util.error_messages import show
+from .._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
 from ..scenarios import settings
 from ..scenarios.event_fields import key_shape
 from ..scenarios.range_parts import RANGES
@@ -24,7 +25,6 @@ _QUOTED = r""""(?:\\.|[^"\\])*"|'[^']*'"""
 _CONJUNCTION = re.compile(rf"{_QUOTED}|(?<!\S)(and|or)(?!\S)|(&&|\|\|)", re.IGNORECASE)
 _NESTED = re.compile(rf"{_QUOTED}|\{{.*\}}", re.DOTALL)
 _EXAMPLES = "election_ms.p99<1.5s, rate.split_first_term<=1% or cluster.nodes=3,5"
-_WHERE = Origin("where")
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +64,7 @@ class Condition:
             if self.column in RANGES:
                 problem += f"; compare a part of it, such as {self.column}.low"
                 problem += ", or a result, such as election_ms.mean"
-            raise _WHERE.wrong(self.text, problem) from None
+            raise caller_origin("where").wrong(self.text, problem) from None
 
 
 def parse_conditions(
@@ -83,7 +83,9 @@ def _split(text: str) -> Iterator[str]:
     for match in _CONJUNCTION.finditer(text):
         word = (match[1] or match[2] or "").lower()
         if word in ("or", "||"):
-            raise _WHERE.wrong(text, "filters can only be joined by and; list values as KEY=A,B")
+            raise caller_origin("where").wrong(
+                text, "filters can only be joined by 'and'; list values as KEY=A,B"
+            )
         if word:
             yield text[start : match.start()].strip()
             start = match.end()
@@ -93,8 +95,10 @@ def _split(text: str) -> Iterator[str]:
 def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Condition:
     match = _FORM.fullmatch(text)
     if match is None or _has_sign(match[3]):
-        raise _WHERE.wrong(text, f"must be a comparison such as {_EXAMPLES}; join several with and")
-    with _WHERE.blamed():
+        raise caller_origin("where").wrong(
+            text, f"must be a comparison such as {_EXAMPLES}; combine several with 'and'"
+        )
+    with caller_origin("where").blamed():
         name = column(match[1])
     sign, written = match.group(2, 3)
     if sign in _ORDERS:
@@ -103,7 +107,7 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
     if name in keys:
         shape = key_shape(name)
         is_range = shape and (shape.is_range or shape.is_distribution)
-        with _WHERE.blamed():
+        with caller_origin("where").blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
@@ -122,21 +126,23 @@ def _number(column: str, written: str, text: str) -> float:
         units = TIMES_MS
         expected = "a time, such as 800, 800ms or 1.5s"
     elif is_rate or (column in KEYS and KEYS[column].expected.endswith("between 0 and 1")):
-        units = SHARES
+        units = FRACTION_UNITS
         expected = "a fraction, such as 0.01 or 1%"
     else:
         units = COUNTS
         expected = "a number without a unit; only rates and fractions accept a % sign"
-    with _WHERE.blamed():
+    with caller_origin("where").blamed():
         number = parse(written, units)
     if "," in written:
         quantity = split(written)
         if quantity and not quantity[1]:
             number = None  # Without a unit, the comma is ambiguous: it could separate two values.
     if number is None or not math.isfinite(number):
-        raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
+        raise caller_origin("where").wrong(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
-        raise _WHERE.wrong(text, "a rate is from 0 to 1; for a percentage, add a % sign")
+        raise caller_origin("where").wrong(
+            text, "a rate is from 0 to 1; for a percentage, add a % sign"
+        )
     return float(int_if_whole(number))
 
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .._util.array_types import Floats
-from .._util.interrupts import recorded_interrupts
+from .._util.interrupts import record_interrupts
 from .._util.wording import counted
 from ..errors import Notice, RunError
 from ..statistics.histograms.histograms import to_block
@@ -140,7 +140,7 @@ class SweepSession:
     def _run_trials(self) -> None:
         with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
             try:
-                with recorded_interrupts() as interrupts:
+                with record_interrupts() as interrupts:
                     self._work(interrupts)
             except (KeyboardInterrupt, RunError):
                 self._collect_finished()

@@ -250,7 +250,10 @@ class ComparisonReport(Report):
         first, *others = described
         if varied := self.compared.varied:
             common = (fact for fact in first if all(fact in other for other in others))
-            lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
+            noun = f"variants of {' and '.join(varied)}"
+            if list(varied) == ["strategy"]:
+                noun = "strategies"
+            lines = [f"{len(names)} {noun}: {', '.join(common)}"]
             if "strategy" in varied and not self.summary.is_ranking:
                 with_parameters = [scenario for scenario in scenarios if scenario.parameters]
                 lines += dict.fromkeys(map(describe_strategy, with_parameters))
@@ -273,7 +276,7 @@ class ComparisonReport(Report):
         head = f"{count} {plural('trial', max(trial_counts))} each"
         if compared.paired:
             seed = compared.sides[0].seed
-            return f"{head}, paired by using the same random numbers (seed {seed})"
+            return f"{head}, paired by common random numbers (seed {seed})"
         if compared.by is None:
             return f"{head}, unpaired: the seeds differ"
         if any(pair.paired for pair in compared.pairs):

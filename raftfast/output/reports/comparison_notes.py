@@ -124,10 +124,12 @@ def _undecided_advice(summary: ComparisonSummary) -> str:
             f"About {round_up_trials(max(more)):,} more trials would settle the undecided metrics."
         )
     how = "raise -n"
-    if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
-        how = "raise --max-trials" if compared.until else "use --until decided"
     if compared.by:
         how = "repeat the sweep with a larger -n"
+    elif not compared.is_settled and compared.until:
+        how = "raise --max-trials"
+    elif not compared.is_settled and compared.trials < MAX_TRIALS:
+        return Hint("To add trials until the results are clear, use --until decided.")
     return Hint(f"To add trials, {how}.")
 
 

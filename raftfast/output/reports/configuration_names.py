@@ -165,7 +165,7 @@ def constraint_text(limit: Limit) -> str:
     constraint = limit.constraint
     if constraint.column != NEEDLESS or constraint.sign not in ("<", "<="):
         return constraint.text
-    bound = "at most" if constraint.sign == "<=" else "less than"
+    bound = "at most" if constraint.sign == "<=" else "fewer than"
     return (
         f"{bound} {constraint.operand:g} {plural('needless election', constraint.operand)} a month"
     )
@@ -184,6 +184,7 @@ def percent(fraction: float) -> str:
 
 def slowdown_text(fraction: float) -> str:
     """Format a relative slowdown, such as "12 %", or "114 times" if the time at least doubles."""
-    if fraction >= 1:
-        return f"{number(1 + fraction, 2)} times"
-    return percent(fraction)
+    if fraction < 0.995:  # Anything larger would be rounded to 100 % or more.
+        return percent(fraction)
+    ratio = 1 + fraction
+    return f"{ratio:.1f} times" if ratio < 9.95 else f"{ratio:.0f} times"

@@ -147,7 +147,7 @@ def _column(recommendation: SweepRecommendation, heading: str, values: Sequence[
 def _constraint_column(names: ConfigurationNames, limit: Limit, rows: Sequence[int]) -> Column:
     heading = short_metric_name(limit.constraint.column)
     if limit.constraint.column == NEEDLESS:
-        heading = "needless a month"
+        heading = "needless per month"
     elif names.conditions:
         heading = f"worst {heading}"
     worst = (limit.estimates.value[row, limit.worst(row)] for row in rows)

@@ -51,7 +51,7 @@ def _verdict_clauses(fit: Fit) -> list[str]:
             "alone, use -p stop.on=leader"
         )
     elif fit.was_searched:
-        clauses.append("these times do not show why")
+        clauses.append("no simple cause, such as a constant delay or a slow disk, was found")
     return clauses
 
 
@@ -250,7 +250,7 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
 def _shift_text(row: MeasuredQuantile) -> str:
     name = "the median" if row.name == "p50" else row.name
     by_ms = row.difference or 0.0
-    way = "later" if by_ms > 0 else "earlier"
+    way = "longer" if by_ms > 0 else "shorter"
     return f"{name} is {number(abs(by_ms))} ms {way}"
 
 

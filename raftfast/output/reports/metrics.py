@@ -25,7 +25,7 @@ from .document import CodeText, Strong, Table
 _LEADING_MAX = 3
 BEST = "*"
 MAYBE = "~"
-CORRECTION_NOTE = "The verdicts allow for the number of tests, but the intervals do not."
+CORRECTION_NOTE = "The verdicts are corrected for multiple comparisons, but the intervals are not."
 _CELL = 7
 _WIDE_TERMINAL = 90
 """A terminal of this width also has room for the p-values."""

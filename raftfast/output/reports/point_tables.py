@@ -44,7 +44,7 @@ _INTERVAL = "95 % interval"
 _NEEDLESS = "needless_per_month"
 _GAP = 2
 _EMPTY_SHOWN = 5
-_IGNORES_STABILITY = "This order ignores whether a configuration keeps its leader."
+_IGNORES_STABILITY = "This ranking ignores whether a configuration keeps its leader."
 
 
 def _title(ranking: BestPoints, noun: str = "point") -> str:
@@ -135,7 +135,7 @@ def caveats(ranking: BestPoints) -> list[str]:
     notes = []
     edges = [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
-        notes.append("This order ignores needless elections.")
+        notes.append("This ranking ignores needless elections.")
         notes.append(Hint(f"To limit them, use --where '{_NEEDLESS}<=1' in `raftfast top`."))
     elif _NEEDLESS not in ranking.filtered and not all(map(is_condition, ranking.settings)):
         notes.append(_IGNORES_STABILITY)

@@ -69,7 +69,7 @@ def _rounds_to_one(count: float) -> bool:
     return abs(count - 1) < 0.005
 
 
-def without_leader(ms_per_month: float) -> str:
+def downtime_text(ms_per_month: float) -> str:
     share = ms_per_month / (DAYS["month"] * DAY_MS)
     return (
         f"{time(ms_per_month)}/month"
@@ -79,7 +79,7 @@ def without_leader(ms_per_month: float) -> str:
 
 
 def stalls_text(per_day: float, lengths: Any) -> str:
-    """Describe stalls, as in "30 stalls a month of 200 ms to 2 s"."""
+    """Describe stalls, as in "30 stalls a month lasting 200 ms to 2 s"."""
     rate = rate_text(per_day * DAYS["month"], "stall")
     match lengths:
         case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:
@@ -87,9 +87,9 @@ def stalls_text(per_day: float, lengths: Any) -> str:
         case Mapping():
             return f"{rate} ({inline(dict(lengths))} ms)"
         case (low_ms, high_ms) if low_ms != high_ms:
-            return f"{rate} of {time(low_ms)} to {time(high_ms)}"
+            return f"{rate} lasting {time(low_ms)} to {time(high_ms)}"
     length_ms = lengths[0] if isinstance(lengths, tuple | list) else lengths
-    return f"{rate} of {time(length_ms)}"
+    return f"{rate} lasting {time(length_ms)}"
 
 
 def crashes_text(per_month: float) -> str:

@@ -92,7 +92,7 @@ class RecommendationReport(Report):
         elif more_trials:
             sentences.append("More trials may settle this:")
         elif caveats.involve_stall_metrics:
-            sentences.append("More trials will not narrow the stall metrics' intervals.")
+            sentences.append("More trials will not help, as stalls are simulated separately.")
         first = [Strong(" ".join(self.text.sentences())), *self._how_to_check()]
         second = [" ".join(advice)] if advice else []
         third = [" ".join(sentences), *more_trials] if sentences else []
@@ -114,7 +114,8 @@ class RecommendationReport(Report):
         if not conditions or not may_pass_somewhere:
             return []
         how = "--where in `raftfast top`" if is_command() else "the argument where"
-        return [f"To choose for fewer conditions, restrict {key_names(conditions)} with {how}."]
+        keys = key_names(conditions)
+        return [f"If some conditions do not apply to you, restrict {keys} with {how}."]
 
     def _how_to_check(self) -> list[Item]:
         """Return the command or the call that loads the missing code and checks stability."""

@@ -190,7 +190,7 @@ class RecommendationText:
             return []
         others = ""
         if infeasible.size > 1:
-            others = f", or in {counted(infeasible.size - 1, 'other condition')}"
+            others = f", nor in {counted(infeasible.size - 1, 'other condition')}"
         return [f"No configuration qualifies{self.names.within(int(infeasible[0]))}{others}."]
 
 

@@ -11,7 +11,7 @@ from ...comparisons.result import Compared
 from ...scenarios.caveats import failover_notes
 from ...scenarios.faults import has_lasting_fault
 from .document import Aside, Item, Strong, Table
-from .rates import crashes_text, rate_text, stalls_text, without_leader
+from .rates import crashes_text, downtime_text, rate_text, stalls_text
 
 if TYPE_CHECKING:
     from ...comparisons.prices import Price
@@ -34,24 +34,24 @@ def trade_off_notes(compared: Compared) -> list[str]:
     scenarios = [side.result.scenario for side in compared.sides if side.result]
     notes = failover_notes(scenarios)
     if any(map(has_lasting_fault, scenarios)):
-        notes.append("Failover and needless elections are measured without the built-in scenario.")
+        notes.append("Failover and needless elections ignore the built-in scenario's faults.")
     return notes
 
 
 def _precision_note(expectations: Sequence[Expectation]) -> str:
     """Return a sentence on the widest confidence intervals in the trade-off table."""
-    failover = _widest_margin(expectations, "failover_ms", least=0.0)
-    needless = _widest_margin(expectations, "needless_per_month", least=0.1)
-    rates = f"; rates above 0.1 a month, to {math.ceil(100 * needless)} %" if needless else ""
-    return f"Mean failovers are accurate to {math.ceil(100 * failover)} %{rates} (95 % intervals)."
+    failover = _widest_margin(expectations, "failover_ms", minimum=0.0)
+    needless = _widest_margin(expectations, "needless_per_month", minimum=0.1)
+    rates = f", {math.ceil(100 * needless)} % for rates above 0.1 a month" if needless else ""
+    return f"95 % margins of error: {math.ceil(100 * failover)} % for mean failovers{rates}."
 
 
-def _widest_margin(expectations: Sequence[Expectation], name: str, least: float) -> float:
-    """Return the largest relative margin of error among the values above `least`."""
+def _widest_margin(expectations: Sequence[Expectation], name: str, minimum: float) -> float:
+    """Return the largest relative margin of error among the values above `minimum`."""
     margins = []
     for expectation in expectations:
         value = getattr(expectation, name)
-        if value > least:
+        if value > minimum:
             margins.append(expectation.interval(name)[1] / value - 1)
     return max(margins, default=0.0)
 
@@ -72,9 +72,14 @@ def trade_off_finding(trade_offs: Sequence[Price], label: Callable[[str], str]) 
         ]
         is_fastest = all(winner.failover_ms <= other.failover_ms for other in others)
         has_fewest = all(winner.needless_per_month <= other.needless_per_month for other in others)
-        failover = "the fastest failover" if is_fastest else "about the fastest failover"
+        failover = "the fastest failover" if is_fastest else "nearly the fastest failover"
         fewer = "fewer" if has_fewest else "noticeably fewer"
         return f"{names[0]} has {failover}, and no other has {fewer} needless elections."
+    if len(names) == 2:
+        faster, slower = (trade_off.expectation for trade_off in best)
+        is_faster = faster.failover_ms < slower.failover_ms
+        if is_faster and slower.needless_per_month < faster.needless_per_month:
+            return f"{names[0]} fails over sooner, but {names[1]} has fewer needless elections."
     return f"These offer the best trade-offs, fastest failover first: {joined(names)}."
 
 
@@ -89,15 +94,15 @@ def trade_off_section(compared: Compared, label: Callable[[str], str]) -> list[I
             cells = [time(expectation.failover_ms), time(expectation.failover_p99_ms)]
             cells += [
                 rate_text(expectation.needless_per_month),
-                without_leader(expectation.outage_ms_per_month),
+                downtime_text(expectation.outage_ms_per_month),
             ]
         rows.append([label(trade_off.name), *cells, "dominated" if trade_off.beaten_by else ""])
     has_room = max(len(row[0]) for row in rows) <= _NAME_WIDTH_MAX
     needless = "needless elections" if has_room else "needless"
     header = ["", "failover", "99 % within", needless, "no leader", ""]
     note = (
-        '"Dominated" means that a non-dominated scenario has a faster failover or fewer needless '
-        "elections, while being at most 3 % slower with at most 10 % more needless elections."
+        '"Dominated" means that another scenario is better in one respect, and about as good in '
+        "the other (within 3 % for failover, 10 % for needless elections)."
     )
     items: list[Item] = [
         Strong(trade_off_finding(trade_offs, label)),

@@ -118,9 +118,9 @@ class Term:
             yield f"{_server_list(overtaken)} only pre-campaigned"
         for server, failures in failed.items():
             if server not in overtaken:
-                repeats = f" {len(failures)} times, last" if len(failures) > 1 else ""
-                votes = f"{_votes(failures[-1])} of {self.needed}"
-                text = f"S{server} pre-campaigned{repeats} with {votes}"
+                repeats = f" {len(failures)} times, and last" if len(failures) > 1 else " and"
+                votes = f"{_votes(failures[-1])} of {counted(self.needed, 'vote')}"
+                text = f"S{server} pre-campaigned{repeats} got {votes}"
                 reasons = ", ".join(missing_votes(failures[-1:], False))
                 yield f"{text}: {reasons}" if reasons else text
 

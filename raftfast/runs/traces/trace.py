@@ -8,7 +8,7 @@ from typing import Any
 
 from ... import engine as engines
 from ..._util.displayed import Displayed
-from ..._util.interrupts import interruptible
+from ..._util.interrupts import run_interruptibly
 from ..._util.limits import NS_PER_MS
 from ..._util.wording import counted
 from ...errors import InputError
@@ -149,7 +149,7 @@ def trace(
     engine = engine or engines.name()
     config = engine_config(scenario)
     worker = Worker(config, engine, trace_capacity=_TRACE_ROWS)
-    values, _ = interruptible(partial(worker.run, scenario.seed, trial, 1), worker.stop)
+    values, _ = run_interruptibly(partial(worker.run, scenario.seed, trial, 1), worker.stop)
     buffer = worker.ensemble.trace_buffer
     rows = list(buffer.rows[: 8 * buffer.size])
     events = tuple(decode_events(rows, worker.ensemble.rules.caller))

@@ -10,10 +10,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..._util.arguments import caller_origin
 from ..._util.error_messages import Origin, hint, reject_arguments
 from ...runs.meaning import warn_of_inapplicable_metrics
 from ...scenarios.range_parts import PART_KEYS
-from ...scenarios.short_keys import key_among
+from ...scenarios.short_keys import resolve_key
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric, full_metric
 from ..columns import SweepColumns
@@ -446,9 +447,10 @@ def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -
 def swept_key(result: SweepColumns, key: str, option: str, others: Sequence[str] = ()) -> str:
     """Return the full name of a swept key or of one of the `others`, or raise InputError."""
     keys = result.keys_swept
-    key = key_among(key, keys) or key_among(key, others) or key
+    key = resolve_key(key, keys) or resolve_key(key, others) or key
     if key not in keys and key not in others:
-        raise Origin(option).wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
+        remedy = hint(key, keys, f"the sweep varies {', '.join(keys)}")
+        raise caller_origin(option).wrong(key, f"not a swept key; {remedy}")
     return key
 
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import cache, cached_property, partial
 
 from ... import engine
-from ..._util.interrupts import interruptible
+from ..._util.interrupts import run_interruptibly
 from ...errors import RaftfastError
 from ...runs.engine_config import engine_config
 from ...runs.worker import Worker
@@ -96,7 +96,7 @@ class PointScores:
                 first = trials.trials
                 count = min(wanted - first, _GROWTH * first + 1)
                 run = partial(worker.run, scenario.seed, first, count)
-                values, events = interruptible(run, worker.stop)
+                values, events = run_interruptibly(run, worker.stop)
                 trials.add(first, values)
                 self._events += events
         except RaftfastError:  # This version may reject a point that an earlier version ran.

@@ -98,7 +98,7 @@ def spec_arguments(
     lists = {key: value for key, value in keys.items() if not is_one_value(key, value)}
     keys = {key: value for key, value in keys.items() if key not in lists}
     preset = keys.pop("preset", None)
-    if under is None and builtin.is_name(given):
+    if under is None and builtin.is_builtin(given):
         under = given
         given = None
     elif isinstance(given, str) and (vary or lists or keys) and not presets.is_file(given):

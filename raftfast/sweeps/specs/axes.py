@@ -471,7 +471,7 @@ def parse_list(text: str, *, is_axis: bool = True) -> Axis:
     if not all(parts):
         raise at.wrong(written, "must be values separated by commas, such as 3,5,7")
     if is_axis and len(parts) == 1 and re.match(r"[\d.]+\w*%?\.\.\d", written):
-        raise at.wrong(written, f"is a range; write {RANGE} {text}, or list the values")
+        raise at.wrong(written, f"this is a range; write {RANGE} {text}, or list the values")
     # Make file names absolute. In an option they are relative to the working directory, but in a
     # sweep file they are relative to that file's folder.
     folder = Path.cwd()

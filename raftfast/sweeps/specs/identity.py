@@ -213,7 +213,7 @@ _NOTHING: Any = object()
 
 def _shown(value: Any) -> str:
     if value is _NOTHING:
-        return "nothing"
+        return "unset"
     if isinstance(value, Mapping) and set(value) == {"sha256"}:
         return f"a file with contents {value['sha256'][:12]}"
     shown = show(value)

@@ -161,7 +161,7 @@ class SharedTables:
         if sets_others:
             names |= {"timeouts", "protocol", "protocol.priority"}
         sets_unit = self._has_own_units and (sets_others or whole in TIMEOUT_KEYS)
-        has_times = builtin.has_times(self._base.sources.under) or "under" in self._grid.keys
+        has_times = builtin.uses_time_unit(self._base.sources.under) or "under" in self._grid.keys
         changes_fault = has_times and (sets_unit or whole in self._fault_keys)
         if whole == TIME_UNIT or changes_fault:
             names.add("under")

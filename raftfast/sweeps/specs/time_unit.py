@@ -23,7 +23,7 @@ def with_common_unit(parts: SpecParts) -> SpecParts:
     unit_ms = None
     varies_fault = any("under" in axis.keys for axis in parts.axes)
     point_has_fault = any("under" in values for _, values in parts.points)
-    if builtin.has_times(parts.base.sources.under) or varies_fault or point_has_fault:
+    if builtin.uses_time_unit(parts.base.sources.under) or varies_fault or point_has_fault:
         with suppress(InputError):  # Validation reports an invalid point, or leaves it out.
             unit_ms = _longest_ms(parts)
     return _with_unit(parts, unit_ms)
@@ -37,7 +37,7 @@ def _longest_ms(parts: SpecParts) -> float | None:
     def takes_unit(point: int) -> bool:
         described = parts.base.description(scenarios.point(point).values)
         is_stated = stated_unit((*described.base, *described.keys))
-        return builtin.has_times(described.fault) and not is_stated
+        return builtin.uses_time_unit(described.fault) and not is_stated
 
     if not any(map(takes_unit, scenarios.distinct_points(TIME_UNIT))):
         return None

@@ -94,9 +94,9 @@ def _original_spec(store: Store, spec: Spec, place: str) -> Spec:
     if changes := begun.differences(begun_spec, (f"in {store.path}", place)):
         if differs_only_in_layers(begun, begun_spec):
             return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
-        problem = f"belongs to another sweep ({'; '.join(changes)})"
+        problem = f"holds a different sweep ({'; '.join(changes)})"
         option = " with -o" if place == "now" else ""  # `merge` has no such option.
-        raise InputError(f"{problem}; give another file{option}", source=store.path)
+        raise InputError(f"{problem}; choose another file{option}", source=store.path)
     if changed := differences(begun.identity, spec.identity, ("then", "now")):
         keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"

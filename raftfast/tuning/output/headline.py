@@ -123,7 +123,7 @@ def _describe_lower_bound(advice: Recommendation) -> str:
     bound = advice.lowest
     setting = advice.limited_by
     other = "other " if advice.current.timeout_ms < bound.timeout_ms else ""
-    text = f"No {other}timeout was tried below {_bound_phrase(bound, is_upper=False)}"
+    text = f"The search tried no {other}timeout below {_bound_phrase(bound, is_upper=False)}"
     if setting is None:
         return f"{text}."
     if bound.rule == "system":
@@ -156,7 +156,7 @@ def _describe_longest_timeout(advice: Recommendation) -> str:
     bound = _bound_phrase(advice.highest, is_upper=True)
     longest = advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
-        return f"No timeout was tried above {bound}."
+        return f"The search tried no timeout above {bound}."
     return f"Even a timeout of {bound}, would leave {_rate_phrase(longest, '')}."
 
 
@@ -171,10 +171,10 @@ def _longer(advice: Recommendation) -> str:
         return text
     if advice.decision.shortfall == "few days":
         return (
-            f"{text} That misses your limit, but with only {data_phrase(advice)}, it is too early "
+            f"{text} That misses the limit, but with only {data_phrase(advice)}, it is too early "
             "to aim for fewer."
         )
-    fix = "" if advice.is_possible else " To meet your limit, fix the stalls."
+    fix = "" if advice.is_possible else " To meet the limit, fix the stalls."
     return f"{text} {_describe_longest_timeout(advice)}{fix}"
 
 
@@ -230,7 +230,9 @@ def _round_trips(advice: Recommendation) -> str:
     if advice.lowest.rule == "requests":
         text += f" {_describe_lower_bound(advice)}"
     if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
-        text += f" No timeout was tried above {_bound_phrase(advice.highest, is_upper=True)}."
+        text += (
+            f" The search tried no timeout above {_bound_phrase(advice.highest, is_upper=True)}."
+        )
     return f"{text} {_describe_expected_rate(advice)}"
 
 
@@ -284,7 +286,7 @@ def _describe_extrapolation(advice: Recommendation) -> str:
 def _describe_met_limit(advice: Recommendation) -> str:
     if _exceeds_limit(advice):
         return f"{_keep_phrase(advice)}. {_describe_extrapolation(advice)}"
-    return f"{_keep_phrase(advice)}: it meets your limit of {_limit_phrase(advice)}."
+    return f"{_keep_phrase(advice)}: it meets the limit of {_limit_phrase(advice)}."
 
 
 def _little_gain(advice: Recommendation) -> str:
@@ -303,7 +305,7 @@ def _few_days(advice: Recommendation) -> str:
     expect = f", and expect {_rate_phrase(advice.best)}" if advice.has_rates else ""
     text = (
         f"{_keep_phrase(advice)} for now{expect}. With only {data_phrase(advice)}, "
-        f"it is too early to tell which timeout meets your limit of {_limit_phrase(advice)}."
+        f"it is too early to tell which timeout meets the limit of {_limit_phrase(advice)}."
     )
     if not accepted:
         return text

@@ -11,7 +11,7 @@ from typing import Any
 from ..._util.toml import inline
 from ..._util.wording import counted, time
 from ...output.reports.document import Document, Figure, Item, Lines, Report, Strong, Table
-from ...output.reports.rates import rate_text, without_leader, yearly_rate_text
+from ...output.reports.rates import downtime_text, rate_text, yearly_rate_text
 from ..clusters.cluster_data import ClusterData, changes
 from ..findings import Finding
 from ..places import PROFILES
@@ -168,7 +168,7 @@ def _table(advice: Recommendation, width: int | None) -> Table:
         cells = [inline(option.settings[name]) for name in varied]
         cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
         cells += [rate_text(expected.needless_per_month)] if advice.has_rates else []
-        cells += [without_leader(expected.outage_ms_per_month)] if shows_outage else []
+        cells += [downtime_text(expected.outage_ms_per_month)] if shows_outage else []
         cells += [yearly_rate_text(expected.lost_leases_per_month or 0.0)] if shows_leases else []
         same = (mark for mark, settings in marks.items() if settings == option.settings)
         rows.append([*cells, ", ".join(same)])

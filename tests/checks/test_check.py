@@ -235,7 +235,7 @@ def test_a_change_is_named_as_the_user_gave_it(here: Folder, key: str, named: st
 
 
 NOT_COMPARABLE = {
-    "none": ("", (), "b.json: no such baseline; save one with --save b.json"),
+    "none": ("", (), "b.json: no such baseline; to create it, use --save b.json"),
     "seed": ("", ("-s", 2), 'b.json: scenario "lan" differs from the baseline: seed: 1 in '),
     "trials": ("", ("-n", 10), "trials: 2000 in the baseline, 10 now"),
     "key": ("network.loss = 0.5\n", (), "network.loss: 0 in the baseline, 0.5 now"),

@@ -76,7 +76,9 @@ def test_csv_has_a_row_per_result(here: Folder) -> None:
 def test_without_thresholds_none_is_reported_to_hold(here: Folder) -> None:
     here.save(LAN + "[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json")
-    assert "\nNothing changed, as the digests are equal; there are no thresholds.\n" in done.out
+    assert (
+        "\nNothing changed (the digests match the baseline); there are no thresholds.\n" in done.out
+    )
     here.write(LAN + "node.process_ms = 30\n[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (0, "")
@@ -191,7 +193,7 @@ def test_github_gets_at_most_ten_annotations(here: Folder) -> None:
     found = _annotations(here.check("--github").out)
     assert len(found) == ANNOTATIONS_MAX == 10
     assert found[0].startswith("::error file=raftfast.toml,line=6,title=lan 0::election time (med")
-    assert found[-1] == "::error title=raftfast check::3 more; see the summary of the step"
+    assert found[-1] == "::error title=raftfast check::3 more; see the step summary"
 
 
 CLUSTER = """preset = "etcd-3.5"       # [settings]
@@ -365,6 +367,14 @@ def test_the_commented_lines_of_the_template_are_valid(here: Folder) -> None:
     written = {threshold.metric for entry in entries for threshold in entry.thresholds}
     assert {"election_ms.p99", "messages.mean", "throughput", "digest", "*"} <= written
     assert "rate.availability" in written
+
+
+@pytest.mark.parametrize("has_check_file", [False, True])
+def test_init_suggests_a_check_file_only_if_there_is_none(here: Folder, capsys, has_check_file):
+    if has_check_file:
+        (here.path / "raftfast.toml").touch()
+    assert main(["init", "--workflow"]) == 0
+    assert ("init --check" in capsys.readouterr().out) != has_check_file
 
 
 def test_the_workflow_uses_existing_commands_and_options(here: Folder) -> None:

@@ -81,7 +81,7 @@ def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
     assert len(json.loads(Path("both.json").read_text("utf-8"))["measured_ms"]) == 600
     done = here.check("--measured", "before.csv", "--against", "both.json")
     assert done.code == 0
-    assert "Nothing changed in 1 scenario, as the digests are equal; " in done.out
+    assert "Nothing changed in 1 scenario (the digests match the baseline); " in done.out
     assert "\nlan: nothing changed" in done.out
     assert f"{MEASURED}: 300; 600 in the baseline" in done.out
     done = here.check("--against", "both.json")
@@ -104,7 +104,7 @@ def test_measured_times_use_the_thresholds_of_the_check_file(here: Folder) -> No
     }
     assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)
     done = here.check("--measured", "lost.csv", "--against", "b.json")
-    assert f"{MEASURED}: 300, of which 50 found no leader; " in done.out
+    assert f"{MEASURED}: 300, of which 50 produced no leader; " in done.out
 
 
 def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:

@@ -71,7 +71,7 @@ def test_a_scenario_may_be_meant_to_have_no_leader():
 @pytest.mark.slow
 def test_a_shorter_time_limit_is_no_rise_in_failures():
     verdict = simulated({}, {"limit_ms": 1200}, trials=100)
-    assert verdict and "found no leader" in verdict.caveats[0]
+    assert verdict and "produced no leader" in verdict.caveats[0]
     assert fallback_breaches(simulated({}, {"limit_ms": 1200, "scale": 1.3}, trials=100))
 
 

@@ -144,11 +144,15 @@ def test_history_and_check_follow_a_link_as_it_was_in_each_commit():
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     ("target", "reason"),
-    [("../away.csv", "out of the repository"), ("lost.csv", "lacks"), ("now.csv", "circle")],
+    [
+        ("../away.csv", "a link .*outside the repository"),
+        ("lost.csv", "a link .*lacks"),
+        ("now.csv", "part of a symbolic link loop"),
+    ],
 )
 def test_a_broken_link_is_named_as_the_reason(target, reason):
     link("now.csv", target)
-    with pytest.raises(raftfast.BaselineError, match=f"it is a link .*{reason}"):
+    with pytest.raises(raftfast.BaselineError, match=f"it is {reason}"):
         raftfast.check(measured=[1, 2], against="HEAD:now.csv")
     with pytest.raises(raftfast.InputError):
         raftfast.history("now.csv")

@@ -76,7 +76,7 @@ def test_every_format_marks_a_change_of_the_processor():
     assert marked == {"v3.txt", "v5.txt"}
     for options in ([], ["--format", "md"]):
         text = " ".join(raftfast("history", *paths, *options).stdout.split())
-        assert "2 changes that came with another processor" in text
+        assert "2 changes that coincided with a processor change" in text
 
 
 @pytest.mark.slow
@@ -116,7 +116,7 @@ def test_markdown_has_every_benchmark():
 
 def test_a_note_on_an_outlier_names_its_benchmark():
     paths = go_history("AAAAA", {"Open": doubling(2, 5), "Read": [1, 1, 3, 1, 1]})
-    (note,) = (note for note in history(*paths).notes if "is not a step" in note)
+    (note,) = (note for note in history(*paths).notes if "one-off outlier" in note)
     assert "BenchmarkRead in v2.txt" in note and "BenchmarkOpen in v2.txt" not in note
 
 

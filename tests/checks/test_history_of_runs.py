@@ -146,7 +146,7 @@ def test_a_single_slow_file_is_no_step(tool, levels_ms, expected, outliers):
     found = history(*runs("-----", levels_ms, tool), metrics="mean")
     assert [step.version for step in found.trends[0].steps] == expected
     assert found.trends[0].outliers == outliers
-    assert any("is not a step" in note for note in found.notes) == bool(outliers)
+    assert any("one-off outlier" in note for note in found.notes) == bool(outliers)
 
 
 @pytest.mark.sampled

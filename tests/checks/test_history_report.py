@@ -85,7 +85,7 @@ def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_pat
     options = {"column": "served", "unit": "s", "checks": tmp_path / "c.toml"}
     found = raftfast.history(*sorted(tmp_path.glob("r*.csv")), **options)
     assert [x.name for x in found.versions] == [f"r{i}.csv" for i in range(8, 13)]
-    assert "r10.csv too early" in found.notes[0]
+    assert "r10.csv was out of order" in found.notes[0]
     (p90,) = found.trends
     assert (p90.metric, p90.is_drift) == ("election_ms.p90", False)
     assert p90.steps == [pytest.approx((3, 202 + 36, 402 + 36))]

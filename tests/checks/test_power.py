@@ -107,7 +107,7 @@ def test_a_strict_check_needs_a_sample_that_would_show_a_doubling(times, code):
 
 
 def test_new_leaderless_elections_are_named_and_can_be_forbidden(here):
-    stuck, words = [*MANY[1:], math.inf], "1 of 200 measured elections found no leader"
+    stuck, words = [*MANY[1:], math.inf], "1 of 200 measured elections produced no leader"
     assert repr(checked(MANY, stuck)).startswith(f"The check passed, but {words}")
     here.write("\n".join(map(str, stuck)), "t.csv")
     assert words in " ".join(here.check("--measured", "t.csv", "--against", "b.json").out.split())

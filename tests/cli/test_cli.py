@@ -104,7 +104,10 @@ def test_the_help_of_every_command_fits_the_terminal(width, monkeypatch) -> None
 
 def test_help_says_how_similar_scenarios_differ() -> None:
     words = " ".join(raftfast("run", "--help").stdout.split())
-    assert "10 units apart; the leader hands over and goes last" in words
+    assert (
+        "Every 10 units, one server goes down for 3 units; the leader hands over and goes last"
+        in words
+    )
     assert "for 0.2 units on average. No server crashes." in words
 
 

@@ -275,7 +275,7 @@ def test_measured_failovers_are_compared_with_a_simulation(failovers, capsys):
     assert [row["name"] for row in found["quantiles"]] == ["p10", "p50", "p90", "p99"]
     assert 0 < found["p"] < 0.05
     out = compare(capsys, *words)
-    assert "ms later" in " ".join(out.split())
+    assert "ms longer" in " ".join(out.split())
     assert "Kolmogorov-Smirnov distance" in out
     assert all(len(line) <= 80 for line in out.splitlines())
     rows = list(csv.DictReader(io.StringIO(compare(capsys, *words, "--format", "csv"))))
@@ -333,7 +333,7 @@ def test_undecided_results_and_leaderless_elections_are_reported(two_files, caps
     lines[3] = "3,,timeout"
     Path("few.csv").write_text("\n".join(lines[:11]), "utf-8")
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
-    assert "1 of 10 against 0 of 300, which may still be chance" in out
+    assert "1 of 10 against 0 of 300, which may be due to chance" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
 
@@ -374,7 +374,7 @@ def test_two_files_have_a_plot(two_files, capsys):
 
 BAD = {
     "nothing": ([], "give at least two presets or scenario files"),
-    "one": (["paper"], "paper: add another"),
+    "one": (["paper"], "paper: nothing to compare it with; add another"),
     "preset": (["paper", "papre"], "papre: neither a preset nor a file; did you mean"),
     "file": (["paper", "nowhere.toml"], "nowhere.toml: no such file"),
     "twice": (["paper", "paper"], "paper is given twice"),
@@ -385,7 +385,7 @@ BAD = {
     "no metric": (["paper", "consul", "--metrics", ","], "unknown metric"),
     "not measured": (
         ["paper", "consul", "-n", "9", "--metrics", "rate.availability"],
-        "not measured",
+        "not available with this scenario's stop rule",
     ),
     "value": (["-L", "cluster.nodes=3,x"], "-L: cluster.nodes: "),
     "one value": (["-L", "cluster.nodes=3"], "-L: cluster.nodes: has one value"),

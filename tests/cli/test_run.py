@@ -167,10 +167,10 @@ def test_a_healthy_cluster_has_upper_bounds_for_events_that_never_occurred() -> 
     assert "No new leader was elected in 1,000 trials." in " ".join(out.split())
     rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
     assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
-    assert rows["changes of leader"] == rows["needless campaigns"]
+    assert rows["leader changes"] == rows["needless campaigns"]
     assert rows["needless campaigns"].split() == ["0.000", "0.000", "to", "0.004"]
     markdown = raftfast("run", "-n", "1000", *STEADY, "--format", "md").stdout
-    assert "| changes of leader | 0.000 | 0.000 to 0.004 |" in markdown
+    assert "| leader changes | 0.000 | 0.000 to 0.004 |" in markdown
     assert "p99.9" not in markdown  # no times, so no table of them
 
 

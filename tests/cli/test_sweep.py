@@ -120,7 +120,7 @@ def test_a_results_file_is_resumed_without_its_spec(folder: Path) -> None:
         (["cluster.toml"], "cluster.toml: is a scenario, in which nothing varies; use -P or -L"),
         (["sweep.toml", "--preset", "consul"], "--preset: cannot be combined with a sweep file; "),
         (["done.db", "-p", "network.loss=0"], "done.db: holds the results of a sweep, whose keys "),
-        (["done.db", "-s", "9"], "done.db: belongs to another sweep (seed: 5 in done.db, 9 now)"),
+        (["done.db", "-s", "9"], "done.db: holds a different sweep (seed: 5 in done.db, 9 now)"),
         (["other.db"], "other.db: is an SQLite file, but not a raftfast results file"),
     ],
 )

@@ -54,12 +54,12 @@ def table(found: BestPoints) -> list[str]:
 
 def test_each_point_gets_a_row_if_the_table_fits():
     lines = table(ranking(100, 108, 120, total=12))
-    assert lines[0] == "The 3 of 12 points with the smallest election_ms.p99"
+    assert lines[0] == "The 3 fastest of 12 points, by election_ms.p99"
     assert lines[2].split() == ["election_ms", "messages"]
     assert lines[3].split() == ["point", "key_0", "p99", "95", "%", "interval", "mean"]
     assert [line.split()[0] for line in lines[4:7]] == ["0", "~1", "2"]
     assert lines[-2].startswith("~ marks points that may be as good as the best")
-    assert lines[-1] == "This order ignores whether a configuration keeps its leader."
+    assert lines[-1] == "This ranking ignores whether a configuration keeps its leader."
 
 
 def test_the_heading_describes_the_scenario_that_all_points_share():
@@ -71,7 +71,7 @@ def test_the_heading_describes_the_scenario_that_all_points_share():
 @pytest.mark.parametrize("points", [1, 3])
 def test_the_table_is_transposed_if_its_rows_are_too_wide(points: int):
     lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=7))
-    assert lines[0] == f"The points with the smallest {P99}"
+    assert lines[0] == f"The {'point' if points == 1 else 'points'} with the smallest {P99}"
     assert max(map(len, lines)) <= WIDTH
     (head,) = (line for line in lines if line.lstrip().startswith("point"))
     shown = head.split()[1::2]
@@ -179,7 +179,7 @@ def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
     assert found == expected
     assert 0 < len(found) < 9
     shown = raftfast("top", swept, "-n", "1", "-c", "p50", *conditions).stdout.splitlines()
-    title = shown.index(f"The 1 of {len(found)} single points with the smallest election_ms.p99")
+    title = shown.index(f"The fastest of {len(found)} individual points, by election_ms.p99")
     assert (
         shown[title + 1]
         == f"among the points with rate.split_first_term <= 5% and messages<{limit}"
@@ -236,11 +236,11 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     [
         ("election_ms.p99", "must be a comparison such as"),
         ("election_ms.p99=>5", "must be a comparison such as"),
-        ("100<election_ms.p99<500", "join several with and"),
-        ("cluster.nodes=3 network.loss=0", "join several with and"),
-        ("cluster.nodes=3, network.loss<1%", "join several with and"),
+        ("100<election_ms.p99<500", "combine several with 'and'"),
+        ("cluster.nodes=3 network.loss=0", "combine several with 'and'"),
+        ("cluster.nodes=3, network.loss<1%", "combine several with 'and'"),
         ("cluster.nodes=3 and", "must be a comparison such as"),
-        ("cluster.nodes=3 or cluster.nodes=5", "can only be joined by and"),
+        ("cluster.nodes=3 or cluster.nodes=5", "can only be joined by 'and'"),
         ("election_ms.p99<1,500", "could be 1.5 or 1500"),
         ("messages.mean<5ms", "a number without a unit"),
         ("cluster.node=5", "did you mean cluster.nodes?"),

@@ -11,7 +11,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run
-from raftfast._util.interrupts import interruptible
+from raftfast._util.interrupts import run_interruptibly
 from raftfast.comparisons.api import looks
 from raftfast.comparisons.metric_rows import Differences, Trials, compare as rows_of
 from raftfast.comparisons.result import Compared, PairwiseResult, Side, judge_sides
@@ -259,7 +259,7 @@ def mean_row(first, second, looks):
         (
             [PAPER, LATER],
             {"metrics": ["rate.availability"], "trials": 9},
-            r"^metrics: .*not measured",
+            r"^metrics: .*not available with",
         ),
         (
             [PAPER, LATER],
@@ -291,9 +291,9 @@ def test_stop_rules_with_different_durations_count_as_different():
 
 
 def test_results_and_errors_of_another_thread_are_returned():
-    assert interruptible(lambda: np.arange(3).sum()) == 3
+    assert run_interruptibly(lambda: np.arange(3).sum()) == 3
     with pytest.raises(ZeroDivisionError):
-        interruptible(lambda: 1 // 0)
+        run_interruptibly(lambda: 1 // 0)
 
 
 @pytest.mark.slow
@@ -306,7 +306,7 @@ def test_an_interrupt_does_not_wait_for_another_thread():
         stopped.wait(PATIENCE_S)
 
     with pytest.raises(KeyboardInterrupt):
-        interruptible(work, stopped.set)
+        run_interruptibly(work, stopped.set)
     assert stopped.is_set()
 
 

@@ -78,7 +78,7 @@ def test_censored_trials_count_as_slower_than_all_finished_trials():
         (lognormal(2, 400), 1.0, "100 % of the simulated trials were censored: raise"),
         (lognormal(2, 400), 130.0, "% of the simulated trials were censored: raise"),
         (np.full(20, 2e4), 1e4, "100 % of the measured times are beyond stop.limit_ms, 10000 ms"),
-        (np.full(5, 1e4), 1e5, "p90 is 9782 ms later"),
+        (np.full(5, 1e4), 1e5, "p90 is 9782 ms longer"),
         (np.linspace(5e3, 6e3, 20), 1e5, "the median is 53"),
     ],
 )
@@ -185,6 +185,7 @@ def test_an_upper_case_unit_disambiguates_the_decimal_separator(tmp_path):
         ("timeout\ntimeout\n", "no election has a time"),
         ("election\n0.2\n0.31\n", "the times look like seconds; name their unit in a heading"),
         ("failover_ms\n1.180\n1.392\n", "1.180 could be 1.18 or 1180"),
+        ("failover\n1.180\n1.392\n", "or add --unit s if the times are in seconds"),
         ("failover_ms\n#DIV/0!\n120\n", 'line 2: value "#DIV/0!": must be a number'),
         ("failover_ms\nabout 130\n120\n", 'line 2: value "about 130": must be a number'),
         ("failover_ms\n", "has a heading but no samples"),

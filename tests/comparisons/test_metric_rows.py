@@ -12,7 +12,7 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.comparisons.metric_rows import Differences, Trials, compare, find, judge
-from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, choose
+from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, select_metrics
 from raftfast.comparisons.sides import SideColumn
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.differences import Difference
@@ -282,7 +282,7 @@ def by_hand(stop, **columns):
 
 
 def values(sides, *metrics):
-    differences = find(*sides, chosen=choose(metrics) if metrics else None).metrics
+    differences = find(*sides, chosen=select_metrics(metrics) if metrics else None).metrics
     return {metric: (x.reference, x.value) for metric, x in differences}
 
 

@@ -81,8 +81,10 @@ def test_other_differences_are_described_without_a_cause(tmp_path):
     for changed in (2 * times_ms, np.where(np.arange(300) % 3, times_ms, times_ms + 900)):
         found = verdict(tmp_path, changed, "paper")
         assert found["explanation"] is None
-        assert "ms later" in found["words"][0]
-        assert found["words"][1:] == ["these times do not show why"]
+        assert "ms longer" in found["words"][0]
+        assert found["words"][1:] == [
+            "no simple cause, such as a constant delay or a slow disk, was found"
+        ]
 
 
 def test_elections_without_a_leader_come_first(tmp_path):

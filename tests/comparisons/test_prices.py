@@ -123,8 +123,8 @@ def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
         str(picture),
     )
     assert done.returncode == 0
-    assert "fastest failover first: etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
-    (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
+    assert "etcd-3.5 fails over sooner, but raft-rs has fewer" in " ".join(done.stdout.split())
+    (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("dominated")]
     assert dominated.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000
     for options in (
@@ -150,7 +150,7 @@ def test_small_differences_do_not_add_up_to_a_defeat():
     [
         (["paper", "--strategy", "0.5*uniform_ms"], "The median time"),
         (["paper", "--strategy", "uniform_ms / 3"], "heartbeats come only every 75 ms"),
-        (["etcd-3.5", "--strategy", "300 + 300*u"], "voters refuse them for 1 s"),
+        (["etcd-3.5", "--strategy", "300 + 300*u"], "voters deny their requests for 1 s"),
         (["etcd-3.5", "--strategy", "uniform_ms + lost"], None),
     ],
 )

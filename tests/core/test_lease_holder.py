@@ -219,7 +219,7 @@ scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
 def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     stall = 'do = "disk-stall", for_ms = 15_000'
     text = tuned(tmp_path, "nomad", "kubernetes", stall, "--lost-leases", "1/year")
-    assert "meets your limit of 1 lost lease a year." in text
+    assert "meets the limit of 1 lost lease a year." in text
     lost = [int(number) for number in re.findall(r"(\d+) a year", text)]
     assert lost and all(300 < number < 430 for number in lost)
 

@@ -124,7 +124,7 @@ def test_leaderless_failovers_lead_the_verdict_even_if_they_may_be_chance():
     old, new = variant("old"), variant("new", 200)
     new = replace(new, failovers=(*new.failovers[2:], *[Failover(math.inf)] * 2))
     text = " ".join(str(raftfast.compare(old, new)).split())
-    assert "2 of 20 against 0 of 20, which may still be chance" in text
+    assert "2 of 20 against 0 of 20, which may be due to chance" in text
     assert "faster" not in text
 
 

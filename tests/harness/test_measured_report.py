@@ -49,7 +49,7 @@ FAILURES = row("rate.censored", 0.1, 0.3, 0.2, 0.5, "higher")
         pytest.param([replace(OPEN, verdict="same")], "new is as fast as old: +5.0 %", id="same"),
         pytest.param(
             [OPEN],
-            "undecided for new against old: +5.0 % (95 % interval: -5.0 to +25.0 %).",
+            "between new and old is undecided: +5.0 % (95 % interval: -5.0 to +25.0 %).",
             id="undecided",
         ),
         pytest.param(

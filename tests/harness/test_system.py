@@ -84,7 +84,7 @@ def test_one_message_names_every_wrong_key(tmp_path):
 def test_a_value_stays_one_word_and_a_path_becomes_absolute(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     loaded = System.load(write_system(tmp_path), {"habit": "a; rm {id}", "delay_ms": "./x"})
-    assert loaded.words("command", lambda _: 7)[3:6] == ["7", str(tmp_path / "x"), "a; rm {id}"]
+    assert loaded.arguments("command", lambda _: 7)[3:6] == ["7", str(tmp_path / "x"), "a; rm {id}"]
 
 
 @pytest.mark.parametrize("name", system.names())

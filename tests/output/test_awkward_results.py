@@ -173,7 +173,7 @@ def test_a_summary_does_not_hide_the_opposite_result():
     usual = [1000.0 + place for place in range(400)]
     with_tail = [9000 if place % 10 == 0 else 0.8 * ms for place, ms in enumerate(usual)]
     text = checked_text(raftfast.compare(usual, with_tail, names=["a", "b"]))
-    assert re.search(r"% faster .* On average, it is \d+ % slower", text)
+    assert re.search(r"% faster .* On average, b is \d+ % slower", text)
     vary = {"election-timeout": [500, 1000], "latency": [1, 400]}
     with raftfast.sweep("etcd", vary=vary, n=100, executor="threads") as points:
         assert "direction" in str(raftfast.compare(points, by="election-timeout"))
@@ -182,7 +182,7 @@ def test_a_summary_does_not_hide_the_opposite_result():
 def test_a_cluster_without_a_leader_never_looks_good():
     sides = [raftfast.Scenario.of("etcd", loss=loss) for loss in (0, 0.99, 1)]
     assert "all trials reached" in checked_text(raftfast.compare(*sides[1:], trials=10))
-    assert "changes of" not in str(raftfast.compare(sides[0], "paper", sides[2], n=60))
+    assert "leader changes" not in str(raftfast.compare(sides[0], "paper", sides[2], n=60))
     with raftfast.sweep("etcd", loss=[0, 1, 0.1], n=10, executor="threads") as points:
         assert points.top(worst=True)[0]["point"] == 1
 
@@ -206,7 +206,7 @@ def test_a_faster_median_does_not_hide_a_slower_tail(every):
     usual = [1000.0 + place % 50 for place in range(300)]
     humps = [2200 if place % every == 0 else 0.7 * ms for place, ms in enumerate(usual)]
     assert re.search(
-        r"faster .* At p95, it is \d+ % slower",
+        r"faster .* At p95, b is \d+ % slower",
         checked_text(raftfast.compare(usual, humps, names=["a", "b"])),
     )
 
@@ -303,7 +303,7 @@ def test_a_group_without_any_leader_does_not_dilute_an_average():
 def test_the_bound_of_a_search_is_not_called_an_optimum():
     line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
     said = " ".join(command(*line.split(), "--crashes", "1/day").stdout.split())
-    assert "No timeout was tried below 800 ms" in said
+    assert "The search tried no timeout below 800 ms" in said
 
 
 @pytest.mark.parametrize("asked", [{}, {"metrics": ["all"]}])
@@ -353,7 +353,7 @@ def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
 
 
 def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
-    old, note = [*range(100, 200)], "allow for the number of tests"
+    old, note = [*range(100, 200)], "corrected for multiple comparisons"
     for shift, is_borderline in (9, True), (0.5, False):
         new = [ms + shift for ms in old]
         assert (note in str(raftfast.compare(old, new, *[old[1:]] * 4))) == is_borderline

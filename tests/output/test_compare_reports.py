@@ -47,21 +47,21 @@ def test_measured_times_are_faster_or_slower_by_their_ratio():
     expected = """a: 400 elections, 4 without ... b fails to elect a leader more often than a: 30 of
         500 against 4 of 400.
         ... p50 | 100.0 | 90.0 | -10.0 % | -15.0 to +1.2 % / p99 | 2.00 | 3.00 |
-        +50.0 % | +20.0 to ? % / no leader | 1.0 % | 6.0 % | +5.0 points | +2.0 to +7.0 / ... 198,
-        4], ... 235, 30]]"""
+        +50.0 % | at least +20.0 % / no leader | 1.0 % | 6.0 % | +5.0 points | +2.0 to +7.0 / ...
+        198, 4], ... 235, 30]]"""
     assert_says(files(failures, tail, median, failed=(4, 30)), expected, ["faster"])
-    faster = "b is 10 % faster than a (95 % interval: -1.2 to 15 %). At p99, it is 50 % slower."
+    faster = "b is 10 % faster than a (95 % interval: -1.2 to 15 %). At p99, b is 50 % slower."
     assert_says(files(tail, median), faster)
     few = files(median, tail, sizes=(366, 500))
     assert_says(few, "10 % faster", ["At p99", "p99 |"])
     assert_says(files(replace(median, verdict="same")), "b is as fast as a: -10.0 %")
-    assert_says(files(row(P50, value=None), failed=(0, 300)), "half of the elections in b found")
+    assert_says(files(row(P50, value=None), failed=(0, 300)), "half of the elections in b produced")
 
 
 def test_an_undecided_result_says_what_would_decide_it():
     median, mean = row(P50, 200.0, 190.0, (-24.0, 9.0), **OPEN), row(value=120.0, verdict="higher")
-    assert_says(files(median), "undecided for b against a", ["would"])
-    assert_says(files(median, mean), "On average, it is 20 % slower", ["slowdown"])
+    assert_says(files(median), "between b and a is undecided", ["would"])
+    assert_says(files(median, mean), "On average, b is 20 % slower", ["slowdown"])
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
     assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
 
@@ -86,9 +86,9 @@ def test_a_fit_names_the_percentiles_that_differ():
     fit = MeasuredComparison(300, 900, 0.25, 0.003, quantiles, 0, 0, 0)
     result, delay = raftfast.run({}, trials=1), Explanation("delay", -7, "x=1", 0.04, 0.5)
     report = FitReport([Fit("f", [FittedScenario("s", result, fit)], delay)])
-    expected = """p10 is 20 ms earlier and p90 is 30 ms later. ... 7 ms earlier (distance 0.04, ...
-        p90 | 230.0 | 200.0 | 30.0 | 25.0 to 33.0 / The ... 300 measured and 900 simulated times is
-        0.2500 (p-value 0.003)"""
+    expected = """p10 is 20 ms shorter and p90 is 30 ms longer. ... 7 ms earlier (distance 0.04,
+        ... p90 | 230.0 | 200.0 | 30.0 | 25.0 to 33.0 / The ... 300 measured and 900
+        simulated times is 0.2500 (p-value 0.003)"""
     assert_says(report, expected)
     first, *_, last = report.csv()[1]
     assert first == ["p10", 180, 1, 2, 200, 3, 4, -20, -25, -17, None]
@@ -118,9 +118,9 @@ def test_groups_of_points_are_counted_by_their_verdicts():
 @pytest.mark.parametrize(
     ("beaten_by", "finding"),
     [
-        (("b", None), "b has about the fastest failover, and no other has fewer needless"),
+        (("b", None), "b has nearly the fastest failover, and no other has fewer needless"),
         ((None, "a"), "a has the fastest failover, and no other has noticeably fewer needless"),
-        ((None, None), "fastest failover first: a and b."),
+        ((None, None), "a fails over sooner, but b has fewer needless elections."),
     ],
 )
 def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
@@ -131,7 +131,7 @@ def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
         Price("a", Expectation(300, 600, 4.2, 9000, **ends), beaten_by[0]),
     )
     expected = f"""{finding} ... crashes 3.0 times a month ... a | 300 ms | 600 ms | 4.2 a month |
-        9 s/month | ... b | 305 ms | ... c | never | | | | dominated / ... accurate to 4 %; rates
-        above 0.1 a month, to 13 % ... With b, 2 % of crashes"""
+        9 s/month | ... b | 305 ms | ... c | never | | | | dominated / ... 4 % for mean
+        failovers, 13 % for rates above 0.1 a month ... With b, 2 % of crashes"""
     compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3)
     assert_says([trade_off_section(compared, str)], expected, ["With a,", "With c,"])

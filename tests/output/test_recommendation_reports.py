@@ -79,7 +79,7 @@ def test_the_html_report_states_the_stalls_and_ends_with_the_scenario(folder, st
     printed(folder, "top stalls.db --report page.html")
     page = (folder / "page.html").read_text("utf-8").partition("<main>")[2].partition("</main>")[0]
     assert page.strip().startswith(f"<h1>{USE}</h1>")
-    assert "30 stalls a month of 200 ms to 1.8 s" in page
+    assert "30 stalls a month lasting 200 ms to 1.8 s" in page
     assert page.count("<details>") == page.count("</details>") == 1
     assert "Individual points" not in page
     title, scenario = page.rpartition("<summary>")[2].split("</summary>")
@@ -255,7 +255,7 @@ def test_the_minimum_time_is_mentioned_only_if_it_has_changed_a_regret(folder, f
 
 def test_a_limit_on_needless_elections_replaces_the_default(folder, stalls):
     recommendation = printed(folder, "top stalls.db --where 'needless_per_month<25'")
-    assert "with less than 25 needless elections a month." in words(recommendation)
+    assert "with fewer than 25 needless elections a month." in words(recommendation)
     assert USE not in recommendation
 
 
@@ -266,7 +266,7 @@ def test_if_no_configuration_qualifies_the_closest_is_named(folder, faults):
         "election-timeout = 500, but its mean time without a leader is "
     )
     assert (
-        "No configuration qualifies under leader-crash, or in 1 other condition." in recommendation
+        "No configuration qualifies under leader-crash, nor in 1 other condition." in recommendation
     )
 
 
@@ -308,7 +308,7 @@ def test_more_trials_are_not_advised_for_stall_metrics(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         limit = result["needless_per_month.high"][2] - 1e-3
         text = words(str(result.recommend(where=f"needless_per_month<{limit}")))
-    assert "only by chance" in text and "More trials will not narrow" in text
+    assert "only by chance" in text and "More trials will not help" in text
     assert "trials=" not in text
 
 

@@ -9,7 +9,7 @@ import raftfast
 from raftfast.output.reports.point_cells import column_cells
 from raftfast.scenarios.range_parts import PART_KEYS
 from raftfast.scenarios.schema import KEYS
-from raftfast.scenarios.short_keys import key_among, short_name
+from raftfast.scenarios.short_keys import resolve_key, short_name
 from raftfast.statistics.summary import METRICS
 
 from ..support.command import raftfast as command
@@ -86,7 +86,7 @@ def test_the_best_configurations_are_a_table_and_the_title_says_what_is_shown(tm
 def test_each_short_name_leads_back_to_its_key():
     keys = [*KEYS, *PART_KEYS, "scenario.event[0].for_ms", "scenario.event[1].for_ms"]
     keys += ["timeouts.parameters.loss", "timeouts.parameters.step", "network.latency_ms.plus"]
-    assert [key_among(short_name(key), keys) for key in keys] == keys
+    assert [resolve_key(short_name(key), keys) for key in keys] == keys
 
 
 @pytest.mark.parametrize(

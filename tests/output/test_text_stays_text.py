@@ -34,4 +34,4 @@ def test_commands_in_errors_can_be_pasted(tmp_path):
     name = "prod (eu); one"
     (tmp_path / "c.toml").write_text('[[scenario]]\nname = "a"\n', "utf-8")
     error = command("check", "c.toml", "--against", name, cwd=tmp_path).stderr
-    assert shlex.split(error.partition("with ")[2])[:2] == ["--save", name]
+    assert shlex.split(error.partition("use ")[2])[:2] == ["--save", name]

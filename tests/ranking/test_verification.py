@@ -42,7 +42,7 @@ def test_a_faster_strategy_that_gets_stuck_does_not_win():
 def test_pre_vote_does_not_help_if_only_two_servers_campaign():
     board, text = ranked("two=low_ms+14*server+2*u if 1<=server<=2 else 60000")
     assert board.standings[0].verification.stuck and "No strategy passes" in text
-    assert "Pre-vote does not cure" in text
+    assert "Pre-vote does not fix" in text
 
 
 @pytest.mark.parametrize(("nodes", "words"), [(3, "S2 is behind"), (5, "S1 and S2 are down")])

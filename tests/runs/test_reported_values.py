@@ -27,7 +27,7 @@ SCENARIOS = {
 @pytest.fixture(autouse=True)
 def short_runs_drop_values(monkeypatch):
     monkeypatch.setattr(api, "_REPORTED_MIN", 0)
-    monkeypatch.setattr(reported_values, "_FIRST_SHARE", 1 / 4)
+    monkeypatch.setattr(reported_values, "_FIRST_FRACTION", 1 / 4)
 
 
 def statistics_of(result):

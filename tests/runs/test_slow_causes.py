@@ -91,8 +91,7 @@ def test_a_quick_scenario_is_not_blamed(monkeypatch, capsys):
     ]
     costing(monkeypatch, lambda config: config.detector)
     assert told(capsys, scenarios)[0] == (
-        "this will take about 5 min: the strategy dynatune turns off the skipping of uneventful "
-        "heartbeats"
+        "this will take about 5 min: the strategy dynatune turns off heartbeat skipping"
     )
 
 

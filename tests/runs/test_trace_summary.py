@@ -99,7 +99,8 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
     "just started": (
         [FIRST, {"protocol": {"pre_vote": "on", "quirks": ["wait-after-start"]}}],
         [
-            "term 1   S0 pre-campaigned with 1 (S0) of 2: S1 and S2 refused it (just started)",
+            "term 1   S0 pre-campaigned and got 1 (S0) of 2 votes: S1 and S2 refused it "
+            "(just started)",
         ],
     ),
 }

@@ -334,7 +334,7 @@ def test_samples_are_read_exactly(
             "data line 1: has no column one_way_ms or latency_ms; choose another one with",
         ),
         ("one_way_ms,latency_ms\n1,2\n", "data line 1: must have one column"),
-        ("a,latency_ms\n1,2\n1\n", "data line 3: must have 2 column(s), not 1"),
+        ("a,latency_ms\n1,2\n1\n", "data line 3: must have 2 columns, not 1"),
         ("a,latency_ms\n1,\n", "data line 2: the latency is missing"),
     ],
 )

@@ -107,7 +107,7 @@ def test_invalid_event_fields_are_rejected(events, options, message):
     assert message in str(caught.value)
 
 
-@pytest.mark.parametrize("fault", [*filter(builtin.has_times, builtin.names())])
+@pytest.mark.parametrize("fault", [*filter(builtin.uses_time_unit, builtin.names())])
 def test_a_built_in_scenario_has_no_event_field_keys(fault):
     with pytest.raises(InputError, match=r"set time_unit|has no events"):
         Scenario.of("etcd", under=fault, **{"event[0].at_ms": 5})

@@ -156,9 +156,9 @@ def test_the_lease_follows_the_multiplier() -> None:
         (
             "consul",
             ["election-timeout=1200"],
-            "-p: settings.election-timeout: value 1200: is a setting of other systems; start from "
+            "-p: settings.election-timeout: value 1200: this setting needs "
             "the preset etcd-3.4 or etcd-3.5; this preset has raft_multiplier; "
-            "the key for any preset is election=LOW..HIGH",
+            "election=LOW..HIGH works with any preset",
         ),
         (
             "etcd-3.5",

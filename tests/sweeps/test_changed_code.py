@@ -127,7 +127,7 @@ def test_an_edit_stops_a_sweep_from_resuming(here, edit):
     swept(defined(SOURCE, "first.py")["Mine"], 2)
     assert swept(defined(f"\n{SOURCE}", "same.py")["Mine"], 3) == 2
     assert edit[0] in SOURCE
-    with pytest.raises(InputError, match="belongs to another sweep"):
+    with pytest.raises(InputError, match="holds a different sweep"):
         swept(defined(SOURCE.replace(*edit, 1), "edited.py")["Mine"], 4)
 
 
@@ -139,7 +139,7 @@ def test_state_that_runs_have_changed_does_not_stop_it(here):
     assert namespace["calls"] and namespace["log"]
     assert swept(namespace["Mine"], 3) == 2
     namespace["LIMIT_MS"] += 1
-    with pytest.raises(InputError, match="belongs to another sweep"):
+    with pytest.raises(InputError, match="holds a different sweep"):
         swept(namespace["Mine"], 4)
 
 

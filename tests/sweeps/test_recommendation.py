@@ -151,7 +151,7 @@ def test_an_edge_is_an_end_of_the_whole_sweep(grid):
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"over": "loss"}, "over: .*is not swept"),
+        ({"over": "loss"}, "over: .*not a swept key"),
         ({"metric": "nodes"}, "must be a metric"),
     ],
 )

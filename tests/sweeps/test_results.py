@@ -147,7 +147,7 @@ def test_a_merge_keeps_the_most_trials_with_their_samples(tmp_path):
 def test_a_merge_rejects_different_results_of_the_same_trials(tmp_path, monkeypatch):
     tables, paths = {"trials": 2, "sweep": {"cluster.nodes": [3]}}, [tmp_path / x for x in "ab"]
     raftfast.sweep(tables, paths[0], **ALONE).close()
-    monkeypatch.setattr("raftfast.sweeps.point_rows.digest_of", lambda *_: "other")
+    monkeypatch.setattr("raftfast.sweeps.point_rows.run_digest", lambda *_: "other")
     raftfast.sweep(tables, paths[1], **ALONE).close()
     with pytest.raises(raftfast.RunError, match="the results of point 0 differ"):
         merge(tmp_path / "all.db", paths)

@@ -394,7 +394,7 @@ def test_a_built_in_scenario_has_the_longest_unit_whatever_changes_the_timeouts(
     ]
     base = {"preset": "etcd-3.5", "under": name, "node.persist_ms": 1}
     spec = Spec.from_dict({"base": base, "point": changes})
-    unit = ["time_unit=8000"] if builtin.has_times(name) else []
+    unit = ["time_unit=8000"] if builtin.uses_time_unit(name) else []
     for index, keys in enumerate(changes):
         point = spec.scenario(index)
         alone = Scenario.preset("etcd-3.5").replace(**keys).under(name, unit)

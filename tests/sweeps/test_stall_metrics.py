@@ -45,7 +45,7 @@ def test_the_stall_metrics_can_be_filtered_ranked_exported_and_merged(tmp_path, 
     needless = [float(row["needless_per_month"]) for row in rows]
     assert needless[0] > needless[1] > needless[2] == 0
     best = command("top", "all.db", "--by", "failover_ms", "--frontier", "needless_per_month")
-    assert "The 3 of 3 points that no other point beats" in best.stdout
+    assert "between failover_ms and needless_per_month (3 of 3 points)" in best.stdout
     with raftfast.SweepResult.open("all.db") as points:
         assert points.ranked("failover_ms", where="needless_per_month<2 and failover_ms<1s") == [1]
         assert (points["failover_ms.low"] < points["failover_ms"]).all()

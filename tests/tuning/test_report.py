@@ -56,17 +56,17 @@ def report(reason, best=1000, data=None, evidence=None, **limits):
 
 def test_a_change_shows_its_gain_its_trade_off_and_a_check():
     shorter = """to 500 ms, and expect 9.0 needless elections a month.
-        No timeout was tried below 500 ms, because ... at least 5 heartbeat ... | needless
+        The search tried no timeout below 500 ms, because ... at least 5 heartbeat ... | needless
         elections | lost leases | / 500 | 600 ms | 1 s | 9.0 a month | hardly ever | use /
         1000 | 1.2 s | 2 s | 6.0 a month | 6.0 a year | now / ... is 1000, as you specified ...
         one by one, the leader last. ... raftfast run cluster.toml -p election-timeout=500 /"""
-    assert_says(report("shorter", 500), shorter, ["In return", "far fewer", "stops its service"])
+    assert_says(report("shorter", 500), shorter, ["The cost is", "far fewer", "stops its service"])
     longer = """With 1000 ms, these stalls would cause 6.0 ... Use 2000 ms, and expect 3.0 ...
-        your limit of 1.2 lost leases a year ... for 16 s on average ... no leader for 18 s a month
-        instead of 9 s, with 4.0 crashes a month"""
+        the limit of 1.2 lost leases a year ... for 16 s on average ... cost is 18 s a month
+        without a leader instead of 9 s, with 4.0 crashes a month"""
     assert_says(report("longer", 2000, crashes_per_month=4, lost_leases_per_month=0.1), longer)
     chosen = "With 1 crash a month, 2000 ms gives the least ... | 3.0 a month | 18 s/month | 3.0"
-    assert_says(report("chosen", 2000, goal="availability"), chosen, ["In return"])
+    assert_says(report("chosen", 2000, goal="availability"), chosen, ["The cost is"])
 
 
 def test_lost_leases_limit_the_timeout():
@@ -80,9 +80,9 @@ def test_lost_leases_limit_the_timeout():
 @pytest.mark.parametrize(
     ("reason", "limit", "expected"),
     [
-        ("keep", 5.9, "Keep 1000 ms: it meets your limit of 5.9 needless"),
+        ("keep", 5.9, "Keep 1000 ms: it meets the limit of 5.9 needless"),
         ("keep", 5.8, "long enough for an election in 7 days ... estimate is 6.0 needless"),
-        ("lower bound", 7, "No timeout was tried below 500 ms"),
+        ("lower bound", 7, "The search tried no timeout below 500 ms"),
         ("few days", 0.3, "only 7 days of logs ... limit of 0.30 ... again with 47 days of logs"),
         ("chance", 7, "The logs show 3 needless elections in 7 days ... cause 6.0 a month"),
         ("stalls", 1, "cause 6.0 ... of 9 s, the longest ... leave 3.0 a month. 1 other election"),
@@ -206,10 +206,10 @@ def test_rates_have_a_convenient_unit():
         "48 a day",
         "2.0 an hour",
     ]
-    assert [*map(rates.without_leader, (2.52e7, 7.9e7))] == ["7 h/month", "3 % of time"]
+    assert [*map(rates.downtime_text, (2.52e7, 7.9e7))] == ["7 h/month", "3 % of time"]
     lengths = {
-        "of 200 ms to 2 s": (200, 2000),
-        "of 3 s": (3000, 3000),
+        "lasting 200 ms to 2 s": (200, 2000),
+        "lasting 3 s": (3000, 3000),
         "(lognormal, median 80 ms, sigma 1.5)": {"lognormal": [80, 1.5]},
     }
     for words, ms in lengths.items():

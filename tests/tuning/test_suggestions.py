@@ -26,9 +26,9 @@ def follow(pattern, *arguments, values=()):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("preset", ["etcd", "consul", "paper"])
-@pytest.mark.follows("give it in the form -p")
+@pytest.mark.follows("pass it as in -p")
 def test_the_suggestion_to_give_the_current_timeout_works(tmp_path, preset):
-    follow(r"in the form (-p \S+)\.", preset, write_ping(tmp_path, 1))
+    follow(r"pass it as in (-p \S+)\.", preset, write_ping(tmp_path, 1))
 
 
 @pytest.mark.slow

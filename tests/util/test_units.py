@@ -198,7 +198,11 @@ def test_every_unit_has_its_factor():
         "7%": None,
     }
     assert {text: units.parse(text, units.TIMES_MS) for text in times} == times
-    assert [units.parse(x, units.SHARES) for x in ("7%", "7‰", "1m1s")] == [0.07, 0.007, None]
+    assert [units.parse(x, units.FRACTION_UNITS) for x in ("7%", "7‰", "1m1s")] == [
+        0.07,
+        0.007,
+        None,
+    ]
     counts = ("2K", "2M", "2 million", "2 thousand")
     assert [units.parse(x, units.COUNTS) for x in counts] == [2e3, 2e6, 2e6, 2e3]
     assert [*map(units.time_symbol, (1e-6, 1.0, 1e3, 6e4))] == ["ns", "ms", "s", "min"]

@@ -47,6 +47,15 @@ class Reason(Enum):
     TIMER_OVERHEAD = "timer_overhead"
 
 
+_REASONS_IN_OLD_PICKLES = {
+    "there is no baseline": Reason.NO_BASELINE,
+    "the runs differ in their iterations, so the timer may hide or explain a change": (
+        Reason.TIMER_OVERHEAD
+    ),
+}
+"""Releases up to 0.9.0 stored only these messages."""
+
+
 @with_defaults
 @dataclass(frozen=True, slots=True)
 class CheckResult:
@@ -102,6 +111,9 @@ class CheckResult:
     is_stand_in: bool = False
     benchmark: str | None = None
     reason: Reason | None = None
+
+    def _upgrade_pickle(self) -> None:
+        object.__setattr__(self, "reason", _REASONS_IN_OLD_PICKLES.get(self.words))
 
     def settled(self, factor: float, level: float = 0.0) -> CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""

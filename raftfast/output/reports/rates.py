@@ -23,7 +23,7 @@ def rate_text(per_month: float, noun: str = "") -> str:
     return _rate(per_month, noun, _convenient_unit(per_month), "hardly any")
 
 
-def often_after(per_month: float, previous_per_month: float) -> str:
+def following_rate_text(per_month: float, previous_per_month: float) -> str:
     """Format the second rate of a sentence, without its unit if the first rate has shown it."""
     unit = _convenient_unit(per_month)
     is_unit_shown = previous_per_month >= RARE_PER_MONTH and unit == _convenient_unit(

@@ -26,9 +26,8 @@ def rate_text(per_month: float, noun: str = "") -> str:
 def following_rate_text(per_month: float, previous_per_month: float) -> str:
     """Format the second rate of a sentence, without its unit if the first rate has shown it."""
     unit = _convenient_unit(per_month)
-    is_unit_shown = previous_per_month >= RARE_PER_MONTH and unit == _convenient_unit(
-        previous_per_month
-    )
+    is_previous_shown = previous_per_month >= RARE_PER_MONTH
+    is_unit_shown = is_previous_shown and unit == _convenient_unit(previous_per_month)
     return _rate(per_month, "", unit, "hardly any", shows_unit=not is_unit_shown)
 
 

@@ -54,7 +54,9 @@ def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
     "damage",
     [
         'UPDATE result SET "election_ms.p90" = 1 WHERE point = 15',
+        """UPDATE result SET "election_ms.p90" = 'x' WHERE point = 15""",
         "UPDATE result SET digest = 'x' WHERE point = 15",
+        "UPDATE result SET checksum = checksum + 1 WHERE point = 15",
         "UPDATE distribution SET record = x'00' WHERE point = 15",
         "DELETE FROM distribution WHERE point = 15",
     ],
@@ -66,6 +68,20 @@ def test_a_damaged_shard_is_rejected_and_leaves_a_valid_file(damage):
         raftfast.merge("out.db", ["1.db", "2.db"])
     with raftfast.sweep("out.db", jobs=1) as resumed, SweepResult.open("whole.db") as whole:
         assert list(resumed["digest"]) == list(whole["digest"])
+
+
+def test_sound_rows_are_verified_without_the_ordinary_reader(monkeypatch):
+    monkeypatch.setattr(store.Store, "_blocks_from", None)
+    with closing(store.Store.open("1.db")) as shard:
+        (points,) = shard.finished_points(100)
+        assert (shard.read_batch(points).sums == shard.meta.sums()).all()
+
+
+def test_rows_that_cannot_be_decoded_are_verified_by_the_ordinary_reader(monkeypatch):
+    monkeypatch.setattr(store, "last_columns", lambda *_: None)
+    with closing(store.Store.open("1.db")) as shard:
+        (points,) = shard.finished_points(100)
+        assert (shard.read_batch(points).sums == shard.meta.sums()).all()
 
 
 def test_an_interrupted_merge_can_be_repeated(tmp_path):

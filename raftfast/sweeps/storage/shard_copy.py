@@ -36,7 +36,7 @@ class _Reader:
         if not task.new:
             return None
         self._store = self._store or Store.open(self._path)
-        return self._store.batch_of(task.new)
+        return self._store.read_batch(task.new)
 
     def close(self) -> None:
         if self._store is not None:

@@ -94,7 +94,7 @@ def _values(
     bits = windows[ends - 8].astype(np.int64)
     unused_bits = 64 - 8 * sizes
     integers = (bits << unused_bits) >> unused_bits
-    values = np.where(types == _FLOAT, bits.view(np.float64), integers)
+    values: NDArray[np.float64] = np.where(types == _FLOAT, bits.view(np.float64), integers)
     values[types == _ZERO] = 0
     values[types == _ONE] = 1
     values[types == _NULL] = np.nan

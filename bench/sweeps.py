@@ -40,7 +40,11 @@ def main() -> None:
         f"| {size} | time per point | serial fraction |",
         "| --- | --: | --: |",
     ]
-    kinds = {name: program(SWEEP, x, time_of_sweep) for name, x in sweeps(options.points).items()}
+    # With one worker, the main process would also run the stability checks.
+    command = [argument.replace("--jobs=1", "--jobs=2") for argument in SWEEP]
+    kinds = {}
+    for name, tables in sweeps(options.points).items():
+        kinds[name] = program(command, tables, time_of_sweep)
     gate = Gate(options.against)
     gate.measure_apart(kinds, options.rounds)
     for name in kinds:

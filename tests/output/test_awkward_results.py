@@ -89,9 +89,12 @@ def test_reports_of_awkward_measured_times_are_consistent(seed):
     compared = raftfast.compare(*sides.values(), names=[*sides])
     text = checked_text(compared)
     for pair in compared.pairs:
-        medians = [row for row in pair.rows if row.metric == "election_ms.p50"]
-        for way in re.findall(rf"{re.escape(pair.name)} is [\d.]+ % (\w+)", text):
-            assert medians[0].verdict == {"faster": "lower", "slower": "higher"}[way], text
+        verdicts = {row.metric: row.verdict for row in pair.rows}
+        claim = rf"(?:(average|p[\d.]+), )?{re.escape(pair.name)} is [\d.]+ % (\w+)"
+        for where, way in re.findall(claim, text):
+            statistic = {"": "p50", "average": "mean"}.get(where, where)
+            expected = {"faster": "lower", "slower": "higher"}[way]
+            assert verdicts[f"election_ms.{statistic}"] == expected, text
     assert len({float(f"{float(x):.2g}") for x in re.findall(r"mean ([\d.]+) ", text)}) <= 1, text
 
 

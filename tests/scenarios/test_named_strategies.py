@@ -250,7 +250,7 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
     header, lines = report.csv()
     for row in (*report.json()["comparisons"], *(dict(zip(header, x, strict=True)) for x in lines)):
         for name, cell in (("v0", row["reference"]), (row["name"], row["value"])):
-            if cell is not None and row["metric"] not in metrics.AGAINST:
+            if cell is not None and row["metric"] not in metrics.PAIRWISE_METRICS:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
     table = SideTables(report.summary, report.compared.pairs, 80).values()[0]

@@ -191,7 +191,7 @@ OTHER = [
     ("wan.toml", '["redraw", "keep"]', '["redraw", "keep", "fixed"]', "sweep.timeouts.timer: "),
     ("wan.toml", "cluster.nodes = 3\n", "cluster.nodes = 3\nnetwork.loss = 0.1\n", "point[0]: "),
     ("wan.toml", '[[exclude]]\ncluster.nodes = 5\ntimeouts.timer = "keep"\n', "", "exclude: "),
-    ("wan.toml", "[base]", "[base]\nnetwork.loss = 0.1", "base.network.loss: 0.1 here, nothing "),
+    ("wan.toml", "[base]", "[base]\nnetwork.loss = 0.1", "base.network.loss: 0.1 here, unset "),
     ("wan.toml", 'under = "slow-disk"', 'under = "deaf"', "point[2]: "),
     ("wan.toml", 'file = "base.toml"', 'file = "base.toml"\nunder = "deaf"', "base.under: "),
     ("base.toml", "paper", "etcd-3.4", "base.file: timeouts.election_ms: [1000, 2000] here, "),

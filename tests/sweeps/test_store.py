@@ -233,4 +233,4 @@ def test_results_are_read_in_a_folder_that_cannot_be_written_to(file):
         ["unshare", "-rm", "sh", "-c", script], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    assert "done        2 (100.0 %)" in done.stdout
+    assert "done 2 (100.0 %)" in " ".join(done.stdout.split())

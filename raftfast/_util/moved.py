@@ -104,6 +104,19 @@ def names(module: str, current: str, *moved: str) -> Callable[[str], Any]:
     return attribute
 
 
+def renamed(module: str, **functions: Callable[..., Any]) -> Callable[[str], Any]:
+    """Return the `__getattr__` of a module whose `functions` were released under other names."""
+
+    def attribute(name: str) -> Any:
+        if name not in functions:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        message = f"{module}.{name} is now {functions[name].__name__}"
+        warnings.warn(message, DeprecationWarning, stacklevel=2)
+        return functions[name]
+
+    return attribute
+
+
 class _Importer:
     """An import hook that redirects an old module path to the current module."""
 

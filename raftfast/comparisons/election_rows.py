@@ -96,8 +96,7 @@ def compare_benchmarks(
 
 def _check_comparable(pair: _Pair, reference: str) -> None:
     before, after = pair.before.method, pair.after.method
-    is_same_tool = before.tool and before.tool == after.tool
-    if is_same_tool and before.column and after.column and before.column != after.column:
+    if before.differs_in_metric(after):
         problem = f"{reference} has {before.column}, but {pair.name} has {after.column}"
         raise InputError(f"{problem}; choose a metric that both have with --column", key="compare")
     if pair.before.are_stalls != pair.after.are_stalls:

@@ -11,7 +11,7 @@ from ..._util.wording import plural, time
 
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
-RARE_PER_MONTH = 0.005
+RARE_RATE = 0.005
 """A rate is written as "hardly any" if it is below this many events per month (or per year, for
 yearly rates)."""
 _PERCENTAGE_FROM = 0.01
@@ -26,7 +26,7 @@ def rate_text(per_month: float, noun: str = "") -> str:
 def following_rate_text(per_month: float, previous_per_month: float) -> str:
     """Format the second rate of a sentence, without its unit if the first rate has shown it."""
     unit = _convenient_unit(per_month)
-    is_previous_shown = previous_per_month >= RARE_PER_MONTH
+    is_previous_shown = previous_per_month >= RARE_RATE
     is_unit_shown = is_previous_shown and unit == _convenient_unit(previous_per_month)
     return _rate(per_month, "", unit, "hardly any", shows_unit=not is_unit_shown)
 
@@ -45,7 +45,7 @@ def yearly_rate_text(per_month: float, noun: str = "") -> str:
 
 def _rate(per_month: float, noun: str, unit: str, rare: str, *, shows_unit: bool = True) -> str:
     count = per_month * DAYS[unit] / MONTH_DAYS
-    if count < RARE_PER_MONTH:
+    if count < RARE_RATE:
         return f"hardly any {plural(noun)}" if noun else rare
     if _rounds_to_one(count):
         count = 1

@@ -24,7 +24,7 @@ def warn(spec: Spec) -> None:
     for point in caveat_points:
         scenario = spec.scenario(point)
         notes += cumulative_partition_warnings(scenario)
-        notes += scenario.caveats
+        notes += scenario._model_caveats  # The report states the problems of its own points.
     advise_once(notes)
 
 

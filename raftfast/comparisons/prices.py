@@ -72,9 +72,8 @@ def estimate_trade_offs(
 
 
 def _expectation(scenarios: Sequence[Scenario], crashes_per_month: float, i: int) -> Expectation:
-    return LongTrials(
-        scenarios[i], scenario_stall_rates(scenarios[i]), crashes_per_month
-    ).expectation()
+    stalls = scenario_stall_rates(scenarios[i])
+    return LongTrials(scenarios[i], stalls, crashes_per_month, counts_writes=True).expectation()
 
 
 def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:

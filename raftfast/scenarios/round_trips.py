@@ -7,23 +7,16 @@ check-quorum has one more limit: if the round trip reaches it, new leaders step 
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from .._util.wording import joined, time
-from ..errors import Notice
+from .._util.wording import time
 from . import preset as presets
-from .description import find_preset
 from .distributions import Distribution, median_ms
 from .scaling import scaled
-from .scenario import Scenario
-
-if TYPE_CHECKING:
-    from .simulated import Simulated
-
-_NAMED_MAX = 5
+from .settings import Setting
+from .simulated import Simulated
 
 
 class RoundTripLimit(NamedTuple):
@@ -54,14 +47,6 @@ class RoundTripLimit(NamedTuple):
         return median_ms(write) if write is not None and self.includes_write else 0.0
 
 
-class Excess(NamedTuple):
-    """A round trip that reaches a preset's limit. Both times are in ms."""
-
-    limit: RoundTripLimit
-    round_trip_ms: float
-    limit_ms: float
-
-
 @cache
 def preset_limits(preset: str | None) -> tuple[RoundTripLimit, ...]:
     """Return a preset's limits, including the limits of the preset that it is based on."""
@@ -70,24 +55,6 @@ def preset_limits(preset: str | None) -> tuple[RoundTripLimit, ...]:
     entries = presets.packaged_toml("round_trips.toml")["limit"]
     direct = [RoundTripLimit(**entry) for entry in entries if entry["preset"] == preset]
     return (*direct, *preset_limits(presets.base_preset(preset)))
-
-
-def scenario_limits(scenario: Scenario) -> tuple[RoundTripLimit, ...]:
-    return preset_limits(find_preset(scenario._resolved.given.layers))
-
-
-def find_excess(scenario: Simulated, limits: tuple[RoundTripLimit, ...]) -> Excess | None:
-    """Return the shortest limit that the scenario's round trip reaches, if there is any."""
-    if not limits:
-        return None
-    network_ms = round_trip_ms(scenario)
-    reached = []
-    for limit in limits:
-        trip_ms = network_ms + limit.write_ms(scenario)
-        limit_ms = limit.limit_ms(scenario)
-        if trip_ms >= limit_ms:
-            reached.append(Excess(limit, trip_ms, limit_ms))
-    return min(reached, key=lambda excess: excess.limit_ms, default=None)
 
 
 def round_trip_ms(scenario: Simulated) -> float:
@@ -142,7 +109,7 @@ def _rounded_up(time_ms: float, step_ms: float) -> float:
 
 
 def step_down_warning(scenario: Simulated) -> str | None:
-    """Return a warning if a new leader checks its quorum before any quorum can respond."""
+    """Return a clause if a new leader checks its quorum before any quorum can respond."""
     if not scenario.protocol.check_quorum:
         return None
     trips_ms = _round_trips_ms(scenario)
@@ -160,14 +127,8 @@ def step_down_warning(scenario: Simulated) -> str | None:
     return (
         f"a new leader {'steps' if is_certain else 'may step'} down before a quorum can respond, "
         f"because the round trip takes {time(trips_ms[worst])} and the quorum is checked after "
-        f"about {time(checks_ms[worst])}.{_how_to_measure(scenario)}"
+        f"about {time(checks_ms[worst])}"
     )
-
-
-def _how_to_measure(scenario: Simulated) -> str:
-    if scenario.stop.on != "leader":
-        return ""
-    return " Election times do not show this; to measure it, set stop.on=committed."
 
 
 def one_way_medians_ms(
@@ -199,61 +160,21 @@ def _value_ms(key: str, scenario: Simulated) -> float:
     return timeouts.scaled_ms[0]
 
 
-def explanation(excess: Excess, scenario: Scenario) -> str:
+def explanation(limit: RoundTripLimit, scenario: Simulated, declared: Mapping[str, Setting]) -> str:
     """Explain what the real system does beyond the limit, and which setting to raise."""
-    limit = excess.limit
     text = (
-        f"At round trips of {time(excess.limit_ms)} or more, {limit.reason}. The simulation "
-        "may not show that."
+        f"At round trips of {time(limit.limit_ms(scenario))} or more, {limit.reason}. The "
+        "simulation may not show that."
     )
-    declared = scenario.declared_settings
     names = (name for name in declared if limit.key in declared[name].sets)
     setting = next(names, None)
     return f"{text} To avoid it, raise {setting}." if setting else text
 
 
-def stated_limit(preset: str) -> str | None:
-    """Explain a preset's shortest limit at its default settings, or return None."""
+def stated_limit(preset: str, scenario: Simulated, declared: Mapping[str, Setting]) -> str | None:
+    """Explain the shortest limit of a preset's scenario, or return None."""
     limits = preset_limits(preset)
     if not limits:
         return None
-    scenario = Scenario.preset(preset)
     limit = min(limits, key=lambda limit: limit.limit_ms(scenario))
-    limit_ms = limit.limit_ms(scenario)
-    return f"{explanation(Excess(limit, limit_ms, limit_ms), scenario)} Source: {limit.source}."
-
-
-def excess_warning(scenario: Scenario) -> str | None:
-    """Return a warning if the real system would not work as simulated at this round trip."""
-    excess = find_excess(scenario, scenario_limits(scenario))
-    if excess is None:
-        return None
-    write = " with its disk write" if excess.limit.write_ms(scenario) else ""
-    start = f"the round trip of {time(excess.round_trip_ms)}{write} is too long for this preset"
-    return f"{start}. {explanation(excess, scenario)}"
-
-
-def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
-    """Warn once for each limit that a side reaches, and name the sides if there are several."""
-    groups: dict[RoundTripLimit | None, dict[str, str]] = {}
-    for name, scenario in sides.items():
-        excess = find_excess(scenario, scenario_limits(scenario))
-        step_down = step_down_warning(scenario)
-        if excess is not None:
-            text = str(excess_warning(scenario))
-            if step_down and excess.limit.key == "protocol.check_quorum_ms":
-                text += _how_to_measure(scenario)
-                step_down = None  # The preset's limit already covers this warning.
-            groups.setdefault(excess.limit, {})[name] = text
-        if step_down:
-            groups.setdefault(None, {})[name] = step_down
-    for texts in groups.values():
-        first, *others = texts
-        text = texts[first]
-        if len(sides) > 1:
-            text = f"in {first}, {text}"
-        if len(others) > _NAMED_MAX:
-            others[_NAMED_MAX:] = [f"{len(others) - _NAMED_MAX:,} more"]
-        if others:
-            text += f" The round trip is also too long in {joined(others)}."
-        warnings.warn(text, Notice, stacklevel=4)
+    return f"{explanation(limit, scenario, declared)} Source: {limit.source}."

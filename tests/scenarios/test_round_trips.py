@@ -7,6 +7,7 @@ import pytest
 import raftfast
 from raftfast import Scenario
 from raftfast.scenarios import preset, round_trips
+from raftfast.scenarios.problems import find_problems
 
 from ..support.command import raftfast as run_command
 
@@ -28,6 +29,11 @@ LIMITED = [name for name in preset.names() if round_trips.preset_limits(name)]
 TOO_LONG = "too long for th"
 
 
+def excess_warning(scenario):
+    texts = [problem.text for problem in find_problems(scenario, scenario._real_system)]
+    return next((text for text in texts if TOO_LONG in text), None)
+
+
 def at(name, round_trip_ms):
     return Scenario.preset(name).replace(latency=round_trip_ms / 2, node={"persist_ms": 0})
 
@@ -37,7 +43,7 @@ def limit_ms(name):
 
 
 def test_no_preset_warns_at_its_own_latency():
-    assert [x for x in preset.names() if round_trips.excess_warning(Scenario.preset(x))] == []
+    assert [x for x in preset.names() if excess_warning(Scenario.preset(x))] == []
 
 
 def test_the_limits_are_those_of_the_sources():
@@ -46,9 +52,9 @@ def test_the_limits_are_those_of_the_sources():
 
 @pytest.mark.parametrize("name", LIMITED)
 def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name):
-    assert round_trips.excess_warning(at(name, 0.99 * limit_ms(name))) is None
+    assert excess_warning(at(name, 0.99 * limit_ms(name))) is None
     beyond = at(name, 1.01 * limit_ms(name))
-    warning = round_trips.excess_warning(beyond)
+    warning = excess_warning(beyond)
     assert TOO_LONG in warning
     if "To avoid it" not in warning:
         assert name.startswith(("braft", "rabbitmq"))
@@ -57,19 +63,19 @@ def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name
     raised = {setting: 2 * beyond.settings[setting]}
     # The system requires some of its other settings to be at least as long.
     raised |= {x: 2 * ms for x, ms in beyond.settings.items() if ms > beyond.settings[setting]}
-    assert round_trips.excess_warning(beyond.replace(**raised)) is None
+    assert excess_warning(beyond.replace(**raised)) is None
 
 
 @pytest.mark.parametrize(("round_trip_ms", "warns"), [(990, False), (1200, True)])
 def test_a_long_election_timeout_does_not_lift_the_limit_on_connecting(round_trip_ms, warns):
     scenario = at("jraft", round_trip_ms).replace(electionTimeoutMs=10_000)
-    assert ("rpcConnectTimeoutMs" in (round_trips.excess_warning(scenario) or "")) is warns
+    assert ("rpcConnectTimeoutMs" in (excess_warning(scenario) or "")) is warns
 
 
 @pytest.mark.parametrize(("name", "warns"), [("openraft", False), ("openraft-0.9.9", True)])
 def test_only_the_older_openraft_counts_a_write_as_a_part_of_the_round_trip(name, warns):
     scenario = at(name, 30).replace(node={"persist_ms": 30})
-    assert bool(round_trips.excess_warning(scenario)) is warns
+    assert bool(excess_warning(scenario)) is warns
 
 
 @pytest.mark.parametrize(("far", "warns"), [([3, 4], False), ([2, 3, 4], True)])
@@ -81,7 +87,7 @@ def test_only_the_nearest_majority_of_a_possible_leader_counts(tmp_path, far, wa
     scenario = Scenario.preset("nomad").replace(
         nodes=5, matrix_ms=str(tmp_path / "ms.csv"), cluster={"witnesses": [3, 4]}
     )
-    assert bool(round_trips.excess_warning(scenario)) is warns
+    assert bool(excess_warning(scenario)) is warns
 
 
 def test_python_warns_once_and_the_result_stays():

@@ -36,7 +36,8 @@ from .metrics import is_failover, listed
 from .point_cells import key_names
 from .point_tables import regions, sections
 from .recommendation import RecommendationReport
-from .sweep_facts import facts, faults, round_trip_notes, stall_facts, stall_metric_facts
+from .recommendation_text import UNFINISHED
+from .sweep_facts import facts, faults, problem_notes, stall_facts, stall_metric_facts
 
 if TYPE_CHECKING:
     from ...sweeps.analysis.importance import Importance
@@ -128,6 +129,9 @@ class BestPointsReport(Report):
         """Whether to list points. Their order would contradict a recommendation."""
         return self.ranking.is_named or not self._has_choice
 
+    def _reservation(self) -> list[Item]:
+        return [UNFINISHED] if self.result.status()["left"] else []
+
     def _why_no_recommendation(self) -> list[Item]:
         """Explain a missing recommendation, unless the options or an empty ranking do so."""
         error = self._recommendation_or_error
@@ -147,7 +151,9 @@ class BestPointsReport(Report):
         if not width:
             return self._html_document()
         if self.ranking.shows_ranges:
-            return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
+            return Document(
+                [self._reservation(), *regions(self.ranking), [_POINTS_ADVICE], self.unfinished]
+            )
         recommendation = self.recommendation
         points = []
         if self._lists_points:
@@ -156,7 +162,8 @@ class BestPointsReport(Report):
             )
         parts = [*points, self.unfinished, self.model_caveats()]
         if recommendation is None:
-            return Document([self._why_no_recommendation(), *parts], faults(self.result.spec))
+            opening = [*self._reservation(), *self._why_no_recommendation()]
+            return Document([opening, *parts], faults(self.result.spec))
         first = [*recommendation.paragraphs(), recommendation.table(width)]
         sections_shown = [*first, *parts, faults(self.result.spec)]
         return Document(sections_shown, hint_lines=self._room_for_hints)
@@ -169,10 +176,9 @@ class BestPointsReport(Report):
     def model_caveats(self) -> list[str]:
         """Return notes on the effects that the best points' results do not include."""
         spec = self.result.spec
-        already_shown = self.recommendation.model_caveats if self.recommendation else []
-        notes = []
-        if not any(isinstance(note, Strong) for note in already_shown):
-            notes = round_trip_notes(spec, self._listed_points())
+        report = self.recommendation
+        already_shown = report.model_caveats if report else []
+        notes = problem_notes(spec, self._listed_points(), report.stated_rules if report else ())
         if any(is_failover(name) for name in self.ranking.shown):
             notes += failover_notes(spec.kinds)
         return [note for note in notes if note not in already_shown]
@@ -199,7 +205,11 @@ class BestPointsReport(Report):
         return self.ranking.by, self.ranking.largest
 
     def title(self) -> str:
-        """Return the title of the plot and the HTML report. Long lists of keys become a count."""
+        """Return the title of the plot and the HTML report."""
+        return f"{self._subject()} (unfinished sweep)" if self._reservation() else self._subject()
+
+    def _subject(self) -> str:
+        """Describe what is plotted. Long lists of keys become a count."""
         ranking = self.ranking
         column, _ = self.plotted
         what = _quantity(column)

@@ -10,6 +10,7 @@ from ..._util.wording import counted, joined, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.verdicts import round_up_trials
+from ...runs.problems import problem_notes
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.named_strategies import has_custom_timeouts
@@ -39,9 +40,9 @@ def comparison_notes(summary: ComparisonSummary) -> list[str]:
     ]
     scenarios = [result.scenario for result in summary.results.values()]
     notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
-    caveats = {
-        summary.label(name): result.scenario.caveats for name, result in summary.results.items()
-    }
+    labelled = {summary.label(name): result.scenario for name, result in summary.results.items()}
+    notes += problem_notes(labelled)
+    caveats = {name: scenario._model_caveats for name, scenario in labelled.items()}
     for text in dict.fromkeys(text for texts in caveats.values() for text in texts):
         names = [name for name, texts in caveats.items() if text in texts]
         notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
@@ -143,19 +144,11 @@ def timeout_warnings(results: Mapping[str, Result]) -> list[str]:
     for name, sample in samples.items():
         if not has_custom_timeouts(scenarios[name].timeouts):
             continue
-        start = f"With {name}, followers can time out after {time(sample.shortest_ms)}"
-        heartbeat_ms = sample.heartbeat_ms
-        lease_ms = sample.lease_ms
-        if sample.shortest_ms <= heartbeat_ms:
+        if sample.heartbeat_ms < sample.shortest_ms < sample.lease_ms:
             texts.append(
-                f"{start}, but heartbeats come only every {time(heartbeat_ms)}, so no leader "
-                "would last in a running cluster."
-            )
-        elif sample.shortest_ms < lease_ms:
-            texts.append(
-                f"{start}, but voters deny their requests for {time(lease_ms)} after the last "
-                "heartbeat. This lease follows timeouts.election_ms and timeouts.scale, not the "
-                "strategy."
+                f"With {name}, followers can time out after {time(sample.shortest_ms)}, but voters "
+                f"deny their requests for {time(sample.lease_ms)} after the last heartbeat. This "
+                "lease follows timeouts.election_ms and timeouts.scale, not the strategy."
             )
     # The first campaign also shows the delay of a strategy that skips timeouts.
     detections = {name: result.samples["detect_ms"] for name, result in results.items()}

@@ -14,6 +14,7 @@ from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.configurations import is_condition
 from ...sweeps.analysis.limits import Limit
+from ...sweeps.analysis.problems import WorstProblem
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from .metrics import listed, rate_name
 from .point_cells import text
@@ -104,6 +105,14 @@ class ConfigurationNames:
         if not self.conditions:
             return ""
         return f" {'under' if self.are_faults else 'at'} {self.condition(column)}"
+
+    def located(self, found: WorstProblem, text: str) -> str:
+        """Name the condition of a problem before its `text`, unless it is the same in all."""
+        if found.is_common or not self.conditions:
+            return text
+        values = self.recommendation.condition_of(found.point)
+        condition = condition_text({key: values[key] for key in self.conditions})
+        return f"{'under' if self.are_faults else 'at'} {condition}, {text}"
 
 
 def assignments(values: Mapping[str, Any]) -> str:

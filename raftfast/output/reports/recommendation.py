@@ -25,7 +25,7 @@ from .metrics import is_failover
 from .point_cells import key_names
 from .recommendation_caveats import Caveats
 from .recommendation_text import RecommendationText
-from .sweep_facts import facts, faults, round_trip_notes, stall_facts
+from .sweep_facts import facts, faults, stall_facts
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
@@ -169,12 +169,19 @@ class RecommendationReport(Report):
     def model_caveats(self) -> list[str]:
         """Notes on the effects that the winner's results do not include."""
         recommendation = self.recommendation
-        points = recommendation.points[self.text.first]
-        subject = "" if recommendation.winner is None else self.text.subject
-        notes = round_trip_notes(recommendation.spec, points[points >= 0].tolist(), subject)
-        if is_failover(recommendation.by):
-            notes += failover_notes(recommendation.spec.kinds)
-        return notes
+        return failover_notes(recommendation.spec.kinds) if is_failover(recommendation.by) else []
+
+    @property
+    def stated_rules(self) -> set[str]:
+        """The rules of the problems that the `paragraphs` state."""
+        recommendation = self.recommendation
+        stated = []
+        if recommendation.winner is not None or not recommendation.has_choice:
+            stated += recommendation.problems.of(self.text.first)
+        rejected = self.caveats.rejected
+        if rejected is not None and rejected.row not in recommendation.unstable:
+            stated += filter(None, [recommendation.problems.disqualification(rejected.row)])
+        return {found.problem.rule for found in stated}
 
     def table(self, width: int | None) -> list[Item]:
         if not self.recommendation.has_choice:

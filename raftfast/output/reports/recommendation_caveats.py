@@ -14,7 +14,14 @@ from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.close_calls import CloseCall
-from ...sweeps.analysis.next_sweep import Rejected, faster_rejected, open_edges
+from ...sweeps.analysis.next_sweep import (
+    Rejected,
+    faster_refused,
+    faster_rejected,
+    lacks_stability,
+    open_edges,
+    safer_extensions,
+)
 from ...sweeps.analysis.regret import BAND, TIES_NAMED
 from .configuration_names import (
     condition_text,
@@ -30,6 +37,7 @@ from .rejections import WHY_UNKNOWN, rejection
 _GAIN_MAX = 0.5
 """Above this possible gain of a tied configuration, print "much better" and no percentage."""
 
+_DIRECTIONS = {"smallest": "smaller", "largest": "larger"}
 _WHY_LEFT_OUT = {
     State.CENSORED: "all trials reached the time limit",
     State.UNMEASURED: "the trials cannot measure the {}",
@@ -53,7 +61,12 @@ class Caveats:
     @cached_property
     def rejected(self) -> Rejected | None:
         """The faster configuration that the sentences name."""
-        return faster_rejected(self.recommendation)
+        refused = faster_refused(self.recommendation)
+        nearest = faster_rejected(self.recommendation)
+        if refused is None:
+            return nearest
+        # Name the fastest refused configuration, but suggest the values next to the winner.
+        return refused._replace(gap=nearest.gap if nearest else None)
 
     def faster(self) -> list[str]:
         """Name a faster configuration that does not qualify, and say why."""
@@ -74,20 +87,47 @@ class Caveats:
 
     def next_sweep(self) -> list[str]:
         """Suggest values that the next sweep could try."""
-        if self.rejected is not None:
-            if self.rejected.gap is None:
-                return []
-            key, low, high = self.rejected.gap
-            return [f"Try {short_name(key)} between {value_text(low)} and {value_text(high)}."]
-        # Suggest nothing if a wider sweep could not verify stability either.
-        if self.recommendation.unchecked or self._has_spikes:
+        recommendation = self.recommendation
+        if not recommendation.has_choice or recommendation.is_only_for_simulations:
             return []
-        directions = {"smallest": "smaller", "largest": "larger"}
-        edges = open_edges(self.recommendation).items()
-        values = [f"a {directions[end]} {short_name(key)}" for key, end in edges]
+        if lacks_stability(recommendation):
+            return [self._safer_values()]
+        if self.rejected is None:
+            return self._values_beyond()
+        if self.rejected.gap is None:
+            return []
+        key, low, high = self.rejected.gap
+        return [f"Try {short_name(key)} between {value_text(low)} and {value_text(high)}."]
+
+    def _values_beyond(self) -> list[str]:
+        recommendation = self.recommendation
+        # Suggest nothing if a wider sweep could not verify stability either.
+        if recommendation.unchecked or self._has_spikes:
+            return []
+        edges = open_edges(recommendation).items()
+        values = [f"a {_DIRECTIONS[end]} {short_name(key)}" for key, end in edges]
         if not values:
             return []
+        if recommendation.winner is None:
+            return [f"Try {joined(values, 'or')}."]
         return [f"You could also try {joined(values, 'or')}, which may be {self._better}."]
+
+    def _safer_values(self) -> str:
+        extensions = safer_extensions(self.recommendation)
+        if not extensions:
+            return "Try a longer election timeout."
+        phrases = [
+            f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example)}"
+            for key, end, example in extensions
+            if example is not None
+        ]
+        if phrases:
+            return f"Try {', or '.join(phrases)}."
+        directions = [f"{_DIRECTIONS[end]} {short_name(key)}" for key, end, _ in extensions]
+        return (
+            f"No {joined(directions, 'or')} is within the system's limits and keeps a leader, so "
+            "the cluster needs a faster or more reliable network or disk."
+        )
 
     @property
     def _has_spikes(self) -> bool:
@@ -108,6 +148,11 @@ class Caveats:
             sentences.append(
                 "Rare latency spikes were not covered, and may cause needless elections. To count "
                 "those, run the configuration with kind=steady and duration=24h."
+            )
+        if recommendation.omits_slow_writes:
+            sentences.append(
+                "An earlier release left your slow disk writes out of the stall metrics. To "
+                "correct them, resume the sweep."
             )
         if recommendation.has_outdated_stalls:
             sentences.append(

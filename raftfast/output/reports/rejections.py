@@ -40,8 +40,15 @@ def rejection(names: ConfigurationNames, row: int) -> str:
         return _missed_constraint(
             names, row, max(missed, key=lambda limit: limit.excess[row].max())
         )
+    return _screening_failure(names, row)
+
+
+def _screening_failure(names: ConfigurationNames, row: int) -> str:
+    recommendation = names.recommendation
     if row in recommendation.unstable:
         return _instability(names, recommendation.unstable[row])
+    if found := recommendation.problems.disqualification(row):
+        return names.located(found, found.problem.brief or found.problem.clause)
     return f"its {quantity(recommendation.by)} is unknown"
 
 
@@ -74,7 +81,7 @@ def _instability(names: ConfigurationNames, flaw: Instability) -> str:
     count = amount(rounded)
     if rounded == 1:  # Add digits, because two would hide that the rate exceeds 1.
         count = f"{stability.needless_per_month:.3f}"
-    return (
-        f"it causes about {count} needless elections a month{within} (assuming one missed "
-        "heartbeat a day)"
-    )
+    assumption = "assuming one missed heartbeat a day"
+    if stability.counts_writes:
+        assumption = "counting your slow disk writes and one missed heartbeat a day"
+    return f"it causes about {count} needless elections a month{within} ({assumption})"

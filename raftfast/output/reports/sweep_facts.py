@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import plural
-from ...scenarios.round_trips import explanation
-from ...sweeps.round_trips import beyond_limit, named_points
+from ...sweeps.analysis.problems import worst_problems
 from .descriptions import describe, fault_lines
 from .document import Strong
 from .rates import crashes_text, stalls_text
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
 
 _SAMPLED_POINTS = 50
 """The number of points that are compared to find out what all points have in common."""
-_ROUND_TRIPS_CHECKED = 1000
+_JUDGED_POINTS = 1000
 
 
 def facts(result: SweepColumns) -> str:
@@ -76,15 +75,12 @@ def _common_facts(spec: Spec, *, shows_stop_rule: bool = True) -> list[str]:
     return [fact for fact in common if fact not in ("", spec.name)]
 
 
-def round_trip_notes(spec: Spec, points: Sequence[int], subject: str = "") -> list[str]:
-    """Warn of the points whose round trip is too long. `subject` names their configuration."""
-    step = math.ceil(len(points) / _ROUND_TRIPS_CHECKED) or 1
-    too_slow = beyond_limit(spec, dict.fromkeys([*points[::step], *points[-1:]]))
-    if not too_slow:
-        return []
-    first = next(iter(too_slow))
-    which = named_points(list(too_slow))
-    if subject:
-        which += f" of {subject}"
-    reason = explanation(too_slow[first], spec.scenario(first))
-    return [Strong(f"The round trip is too long for the preset at {which}. {reason}")]
+def problem_notes(spec: Spec, points: Sequence[int], stated: Collection[str]) -> list[str]:
+    """State each problem of these points where it is worst, except for the `stated` rules."""
+    step = math.ceil(len(points) / _JUDGED_POINTS) or 1
+    notes: list[str] = []
+    for problem, point, is_common in worst_problems(spec, points[::step]):
+        text = problem.sentence if is_common else f"At point {point}, {problem.text}"
+        if problem.rule not in stated:
+            notes.append(Strong(text) if problem.disqualifies else text)
+    return notes

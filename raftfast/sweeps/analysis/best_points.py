@@ -24,7 +24,7 @@ from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked
-from .valid_values import has_value_beyond
+from .valid_values import FurtherValues
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
@@ -439,7 +439,7 @@ def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -
             if value not in best:
                 continue
             point = int(result["point"][places[best.index(value)]])
-            if has_value_beyond(result.spec, point, key, end):
+            if FurtherValues(result.spec, [point], key).exist_beyond(end):
                 edges.setdefault(key, end)
     return edges
 

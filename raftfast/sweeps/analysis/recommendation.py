@@ -22,6 +22,7 @@ from ..specs.spec import Spec
 from .cells import State, is_from_stalls, is_time
 from .configurations import ABSENT
 from .limits import Estimates, Limit
+from .problems import ConfigurationProblems
 from .regret import Decision
 from .stability import Instability, Tolerance
 
@@ -94,6 +95,11 @@ class SweepRecommendation(Displayed):
         unstable: The first failed check of each row that failed.
         unchecked: The reason why a necessary stability check could not be made, or None.
         tolerance: The longest leader stall that the winner tolerates, as `stall_ms`, or None.
+        problems: The objections of the real system to each configuration.
+        refused: A row that is stable and faster than the winner, but that the system refuses, or
+            None.
+        is_unfinished: Whether some of the points in question are not finished.
+        omits_slow_writes: Whether an earlier release left slow writes out of the stall metrics.
     """
 
     _ATTRIBUTES = "setting, rows()"
@@ -123,6 +129,10 @@ class SweepRecommendation(Displayed):
     unstable: Mapping[int, Instability]
     unchecked: Unchecked | None
     tolerance: Tolerance | None
+    problems: ConfigurationProblems
+    refused: int | None
+    is_unfinished: bool
+    omits_slow_writes: bool
 
     def __repr__(self) -> str:
         return f"<SweepRecommendation {self.setting}>"
@@ -150,6 +160,11 @@ class SweepRecommendation(Displayed):
     def setting(self) -> dict[str, Any] | None:
         """The recommended value of each choice. None if nothing qualifies or no choice varies."""
         return None if self.winner is None else self.setting_at(self.winner)
+
+    @property
+    def is_only_for_simulations(self) -> bool:
+        """Whether the system's limits disqualify all stable configurations, even the winner."""
+        return self.winner is not None and self.problems.disqualification(self.winner) is not None
 
     def setting_at(self, row: int) -> dict[str, Any]:
         values = self.spec.effective_values(self.point_of(row))
@@ -181,6 +196,9 @@ class SweepRecommendation(Displayed):
         """Return whether a configuration qualifies, or None if its check was not needed."""
         if not self.decision.qualifies[row]:
             return False
+        heeds_limits = self.has_choice and not self.is_only_for_simulations
+        if heeds_limits and self.problems.disqualification(row):
+            return False
         if self.stable is not None and row not in self.stable:
             return None
         return True
@@ -192,7 +210,7 @@ class SweepRecommendation(Displayed):
         interval, and the column of each constraint follow, each in the configuration's worst
         condition. "worst_point" is the number of the point with the worst value of the metric. Only
         the best configurations are checked for stability, so "qualifies" may be None for slower
-        ones.
+        ones. "problems" has the objections of the real system, or None.
         """
         tied = set(self.decision.tied)
         rows = []
@@ -214,15 +232,18 @@ class SweepRecommendation(Displayed):
                 cells.setdefault(limit.constraint.column, _nan_to_none(value))
             point = int(self.points[row, worst])
             cells["worst_point"] = None if point == ABSENT else point
+            sentences = [found.problem.sentence for found in self.problems.of(row)]
+            cells["problems"] = " ".join(sentences) or None
             rows.append(cells)
         return rows
 
     @cached_property
     def edges(self) -> dict[str, str]:
         """The choices in which the winner has the "smallest" or the "largest" of all values."""
-        configuration = self.setting
-        if configuration is None:
-            return {}
+        return {} if self.winner is None else self._edges_at(self.winner)
+
+    def _edges_at(self, row: int) -> dict[str, str]:
+        configuration = self.setting_at(row)
         edges = {}
         for key, values in self._tried.items():
             # One of two values is always at an edge, which says little if other choices vary.

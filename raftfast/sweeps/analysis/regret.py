@@ -8,7 +8,7 @@ average over the conditions, the worst regret does not let five similar faults o
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -26,6 +26,8 @@ TIES_NAMED = 2
 """The number of tied configurations that a report names."""
 
 _TIME_MIN_MS = 1e-6
+_MARGIN_PRICE = 10
+"""Within the band, a configuration that is 1 % slower wins if its margin is 10 % larger."""
 
 
 class Screen:
@@ -118,11 +120,16 @@ def decide(
     defects: Floats,
     screen: Screen | None = None,
     listed: int = 1,
+    *,
+    margin_ms: Callable[[int], float] | None = None,
+    label: Callable[[int], Any] = int,
 ) -> Decision:
     """Order the configurations, and find out whether chance may have decided the winner.
 
     `defects` is 0 for each point with a usable result, and grows as the result gets less usable.
     The `screen` tests the best `listed` configurations, and all others that the decision names.
+    Among configurations that are equally good, a larger `margin_ms` wins, and then a smaller
+    `label`.
     """
     screen = screen or Screen()
     passes = defects == 0
@@ -136,6 +143,8 @@ def decide(
 
     unscreened = Decision(order, is_candidate, passes, regrets, leaders)
     decision = _demote_rejected(unscreened, screen)
+    if margin_ms is not None:
+        decision = _safest_first(decision, costs.band, screen, margin_ms, label)
     decision = _add_close_calls(decision, limits, defects, costs.band, screen)
     decision = _add_ties(decision, costs, screen)
     return _demote_rejected(decision, screen)
@@ -181,6 +190,29 @@ def _demote_rejected(decision: Decision, screen: Screen) -> Decision:
     order = decision.order
     groups = order[qualifies[order]], np.array(rejected, order.dtype), order[~is_candidate[order]]
     return replace(decision, order=np.concatenate(groups), qualifies=qualifies)
+
+
+def _safest_first(
+    decision: Decision,
+    band: float,
+    screen: Screen,
+    margin_ms: Callable[[int], float],
+    label: Callable[[int], Any],
+) -> Decision:
+    """Let the safest of the configurations within the winner's band win."""
+    if decision.winner is None:
+        return decision
+    worst_regrets = decision.regrets.max(axis=1)
+    mean_regrets = decision.regrets.mean(axis=1)
+    is_near = decision.qualifies & (worst_regrets <= worst_regrets[decision.winner] + band)
+
+    def preference(row: int) -> tuple[float, float, Any]:
+        safety = math.log(max(margin_ms(row), _TIME_MIN_MS))
+        return _MARGIN_PRICE * worst_regrets[row] - safety, mean_regrets[row], label(row)
+
+    near = sorted(np.flatnonzero(is_near).tolist(), key=preference)
+    (safest,) = screen.first(np.array(near))
+    return replace(decision, order=np.append(safest, decision.order[decision.order != safest]))
 
 
 def _add_close_calls(

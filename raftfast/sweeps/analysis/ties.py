@@ -39,6 +39,8 @@ def find_ties(
     z = critical_z(2 * ALPHA / max(alternatives.size, 1))
     gaps = regrets[alternatives] - winner_regret
     margins = z * np.sqrt(variances[alternatives] + winner_variance)
+    # Results are identical only if the keys that differ have no effect, so more trials cannot help.
+    margins[(regrets[alternatives] == regrets[winner]).all(axis=1)] = 0
     least_gaps = (gaps - margins).max(axis=1)
     is_tied = (least_gaps <= 0) | (gaps.max(axis=1) <= band)
 

@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, Any
 from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
+from ...scenarios.problems import RealSystem
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, check_value
 from ...scenarios.simulated import Simulated
 from .axes import Axis, scenario_key
+from .base import BaseSources
 from .contents import comparable_value, digest
 from .grid import CHECKED_DRAWS, Grid
 from .parser import SpecParts
@@ -64,6 +66,7 @@ class PointScenarios:
         self._last: Scenario | None = None
         # A [[point]] shares no tables, so each of a dozen checks would build its scenario again.
         self._explicit: dict[int, Scenario] = {}
+        self._systems: dict[BaseSources, RealSystem] = {}
         self._comparable: dict[tuple[str, str], Any] = {}
 
     def point(self, index: int) -> Point:
@@ -98,6 +101,12 @@ class PointScenarios:
         tables = shared.checked(index) if self.is_checked_late else shared.tables(index)
         seed = self.parts.seed if self._has_one_seed else self._seed(self.grid.values(index))
         return Simulated(seed, *tables)
+
+    def real_system(self, index: int) -> RealSystem:
+        sources = self.parts.base.sources_of(self.point(index).values)
+        if sources not in self._systems:
+            self._systems[sources] = self.scenario(index)._real_system
+        return self._systems[sources]
 
     def table(self, name: str, index: int) -> Any:
         """Return one table of `simulated`, such as "timeouts"."""

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ...errors import InputError
-from ...scenarios.faults import has_lasting_fault
+from ...scenarios.faults import has_lasting_fault, without_fault
 from ...scenarios.range_parts import PART_KEYS, RANGES, range_part, timeout_range
 from ...statistics.estimate import Estimate, share
 from ...statistics.histograms.on_request import estimate
@@ -84,6 +84,22 @@ class PointTable:
             return set()
         meta = self._store.meta
         return meta.stall_metrics().keys() - meta.faultless_stall_metrics().keys()
+
+    def points_without_slow_writes(self) -> set[int]:
+        """Return the points whose stalls an earlier release simulated without their slow writes."""
+        if not self.added:
+            return set()
+        meta = self._store.meta
+        unmarked = meta.stall_metrics().keys() - meta.metrics_with_writes().keys()
+        return set(filter(self.has_slow_writes, unmarked))
+
+    def has_slow_writes(self, point: int) -> bool:
+        from ...runs.long_run.stalls import has_slow_writes  # Most commands need no long runs.
+
+        # The first test is much faster, but also counts the writes of a built-in scenario.
+        if not has_slow_writes(self.spec.simulated(point)):
+            return False
+        return has_slow_writes(without_fault(self.spec.scenario(point)))
 
     def is_computed(self, name: str) -> bool:
         """Return whether a column is computed from the stored histograms when it is named."""

@@ -129,7 +129,9 @@ def _copy_stall_metrics(source: Store, store: Store) -> None:
             **store.meta.faultless_stall_metrics(),
             **source.meta.faultless_stall_metrics(),
         }
+        with_writes = {**store.meta.metrics_with_writes(), **source.meta.metrics_with_writes()}
         store.meta.keep_stall_metrics(
             {**source.meta.stall_problems(), **source.meta.stall_metrics()}
         )
-        store.meta.keep_stall_metrics(faultless, are_faultless=True)
+        store.meta.keep_stall_metrics(faultless | with_writes, are_faultless=True)
+        store.meta.keep_metrics_with_writes(with_writes)

@@ -31,7 +31,7 @@ _WIDE_INTERVAL_FACTOR = 2.0
 
 
 def headline(advice: Recommendation) -> str:
-    parts = (_HEADLINES[advice.reason], _other_elections, _uncertainty, _rejected_timeout)
+    parts = (_HEADLINES[advice.reason], _other_elections, _uncertainty)
     return "".join(part(advice) for part in parts)
 
 
@@ -466,20 +466,6 @@ def _uncertainty(advice: Recommendation) -> str:
         return ""
     upper_rate = rate_text(high, NEEDLESS)
     return f" With so little data, there could be up to {upper_rate}; check again in a month."
-
-
-def _rejected_timeout(advice: Recommendation) -> str:
-    """Return a sentence on the setting whose default rules out the current timeout, if any."""
-    setting = advice.limited_by
-    current_ms = advice.current.timeout_ms
-    if setting is None or advice.lowest.rule != "system" or current_ms >= advice.lowest.timeout_ms:
-        return ""
-    default_ms = advice.cluster.scenario.declared_settings[advice.varied[-1]].advised_min_ms
-    return (
-        f" The system rejects a timeout of {time(current_ms)} unless you lower {setting} from "
-        f"{time(default_ms)} to {time(current_ms - advice.cluster.scenario.timeouts.tick_ms)} or "
-        "less."
-    )
 
 
 def _other_elections(advice: Recommendation) -> str:

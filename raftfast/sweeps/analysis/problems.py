@@ -1,0 +1,95 @@
+"""Applies the limits of the real system to the configurations of a sweep."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ..._util.array_types import Ints
+from ...errors import InputError
+from ...scenarios.problems import Problem, find_problems, margin_ms
+from ..specs.spec import Spec
+from .configurations import ABSENT
+from .regret import Screen
+
+_BATCH = 64
+
+
+class WorstProblem(NamedTuple):
+    """A problem of several points, as it is at the `point` where it is worst.
+
+    `is_common` is true if all points have this problem, with the same values.
+    """
+
+    problem: Problem
+    point: int
+    is_common: bool
+
+
+def worst_problems(spec: Spec, points: Sequence[int]) -> list[WorstProblem]:
+    """Return each problem of these points once, the most severe first."""
+    by_rule: dict[str, dict[int, Problem]] = {}
+    for point in points:
+        with suppress(InputError):  # An invalid point of a large sweep has no results anyway.
+            for problem in find_problems(spec.simulated(point), spec._real_system(point)):
+                by_rule.setdefault(problem.rule, {})[point] = problem
+    worst = []
+    for by_point in by_rule.values():
+        point = max(by_point, key=lambda point: by_point[point].excess)
+        is_common = len(by_point) == len(points) and len(set(by_point.values())) == 1
+        worst.append(WorstProblem(by_point[point], point, is_common))
+    return sorted(worst, key=lambda found: -found.problem.severity)
+
+
+class ConfigurationProblems:
+    """Finds the problems of the rows of `points` on demand, in the conditions `columns`."""
+
+    def __init__(self, spec: Spec, points: Ints, columns: Sequence[int]) -> None:
+        self._spec = spec
+        self._points = points
+        self._columns = list(columns)
+        self._found: dict[int, list[WorstProblem]] = {}
+
+    def points(self, row: int) -> list[int]:
+        """Return the points at which a configuration is judged."""
+        points = self._points[row, self._columns].tolist()
+        return [point for point in points if point != ABSENT]
+
+    def of(self, row: int) -> list[WorstProblem]:
+        if row not in self._found:
+            self._found[row] = worst_problems(self._spec, self.points(row))
+        return self._found[row]
+
+    def disqualification(self, row: int) -> WorstProblem | None:
+        return next((found for found in self.of(row) if found.problem.disqualifies), None)
+
+    def margin_ms(self, row: int) -> float:
+        return margin_ms(self._spec.simulated(self.points(row)[0]))
+
+
+class WithinLimits(Screen):
+    """Rejects the disqualified configurations, and passes the others on to another screen."""
+
+    def __init__(self, problems: ConfigurationProblems, screen: Screen) -> None:
+        self._problems = problems
+        self._screen = screen
+        self._disqualified: set[int] = set()
+
+    @property
+    def rejected(self) -> dict[int, Any]:  # type: ignore[override]
+        failed = {row: (True, flaw) for row, flaw in self._screen.rejected.items()}
+        return dict.fromkeys(self._disqualified, (False,)) | failed
+
+    def first(self, rows: Ints, count: int = 1) -> list[int]:
+        found: list[int] = []
+        for start in range(0, len(rows), _BATCH):
+            batch = rows[start : start + _BATCH].tolist()
+            self._disqualified.update(filter(self._problems.disqualification, batch))
+            permitted = [row for row in batch if row not in self._disqualified]
+            found += self._screen.first(np.array(permitted, dtype=np.int64), count - len(found))
+            if len(found) == count:
+                break
+        return found

@@ -123,10 +123,10 @@ def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, dista
     from_top = [printed(folder, f"top distant.db --format {form}") for form in ("table", "md")]
     for text in (distant, *from_top, *in_python):
         unstyled = words(re.sub(r"<.*?>|\*\*|\\", "", text))
-        assert "Use election-timeout = 1000, the fastest stable configuration. The p99" in unstyled
+        assert "Use election-timeout = 1000, the fastest stable configuration. At lat" in unstyled
         assert (
             "election-timeout = 500 is faster at latency_ms = 1, but it cannot keep a leader at "
-            "latency_ms = 300. Try election-timeout between 500 and 1000."
+            "latency_ms = 300. Try election-timeout between 700 and 1000."
         ) in unstyled
         assert "individual points" not in unstyled.lower()
 

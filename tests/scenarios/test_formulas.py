@@ -168,6 +168,7 @@ def test_a_mistake_is_one_line_with_its_position(formula, message):
         ("exp(1000 + u) + 9 ** 999", "returned a timeout of inf ms"),
     ],
 )
+@pytest.mark.filterwarnings("ignore:followers can time out")
 def test_an_invalid_timeout_is_an_error_with_its_inputs(engine, formula, message):
     with pytest.raises(InputError, match=message):
         raftfast.run({}, 20, strategy=formula, engine=engine)

@@ -354,8 +354,7 @@ def test_a_setting_scales_with_another_unless_it_is_given():
     assert ends(raftMinTimeout=801) == (801, 2803.5)
     assert ends(raftMaxTimeout=900) == (400, 900)
     assert ends(raftMinTimeout=1200, raftMaxTimeout=2000) == (1200, 2000)
-    with pytest.raises(InputError, match=r"MinTimeout.*MaxTimeout \(4200\) must be at most 3500"):
-        ends(raftMinTimeout=1200)
+    assert ends(raftMinTimeout=1200) == (1200, 4200)
 
 
 @pytest.mark.parametrize(

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, wait
 from contextlib import ExitStack
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple
 
 from ..._util import cores, processes
@@ -25,6 +27,10 @@ class Task(NamedTuple):
     point: int
     arguments: tuple[Any, ...] = ()
 
+    @property
+    def name(self) -> str:
+        return f"{self.function.__name__} {self.point} {self.arguments}"
+
 
 def _run(spec: Spec, task: Task) -> Any:
     return task.function(spec, task.point, *task.arguments)
@@ -33,19 +39,20 @@ def _run(spec: Spec, task: Task) -> Any:
 class ClusterRuns(ExitStack):
     """Runs each task once. Leaving the `with` block ends the worker processes.
 
-    `progress` receives the number of finished tasks, and `tasks_max`.
+    `known` has the results of earlier tasks by their names, and receives the new results.
+    `progress` receives the number of tasks that have been run, and a total of 0 for "unknown".
     """
 
     def __init__(
-        self, spec: Spec, jobs: int | None, progress: Progress | None, tasks_max: int
+        self, spec: Spec, jobs: int | None, progress: Progress | None, known: dict[str, Any]
     ) -> None:
         super().__init__()
         self.spec = spec
         self._workers = cores.workers(jobs)
         self._progress = progress
-        self._tasks_max = tasks_max
+        self._known = known
         self._futures: dict[Task, Future[Any]] = {}
-        self._finished: set[Task] = set()
+        self._finished = 0
         self._started_at = time.monotonic()
         self._may_start_workers = self._workers > 1
         self._submit: Callable[[Task], Future[Any]] = self._start_thread
@@ -53,18 +60,24 @@ class ClusterRuns(ExitStack):
 
     def results(self, tasks: Sequence[Task], later: Sequence[Task] = ()) -> Iterator[Any]:
         """Yield the results in order. Idle workers run ahead, and continue with `later` tasks."""
-        upcoming = [*tasks, *later]
-        for place, task in enumerate(tasks):
-            self._start_workers_if_slow()
-            for ahead in upcoming[place : place + self._running_max]:
-                if ahead not in self._futures:
-                    self._futures[ahead] = self._submit(ahead)
-            future = self._futures[task]
-            while not wait([future], POLL_S).done:
-                self._report()
-            self._finished.add(task)
+        distinct = dict.fromkeys([*tasks, *later])
+        upcoming = deque(task for task in distinct if task.name not in self._known)
+        for task in tasks:
+            if task.name not in self._known:
+                self._start_workers_if_slow()
+                for ahead in islice(upcoming, self._running_max):
+                    if ahead not in self._futures:
+                        self._futures[ahead] = self._submit(ahead)
+                self._finish(upcoming.popleft())
+            yield self._known[task.name]
+
+    def _finish(self, task: Task) -> None:
+        future = self._futures.pop(task)
+        while not wait([future], POLL_S).done:
             self._report()
-            yield future.result()
+        self._known[task.name] = future.result()
+        self._finished += 1
+        self._report()
 
     def _start_thread(self, task: Task) -> Future[Any]:
         """Run a task beside this thread, which must show progress and react to Ctrl-C."""
@@ -87,4 +100,4 @@ class ClusterRuns(ExitStack):
 
     def _report(self) -> None:
         if self._progress is not None:
-            self._progress(len(self._finished), self._tasks_max)
+            self._progress(self._finished, 0)

@@ -93,3 +93,6 @@ class WithinLimits(Screen):
             if len(found) == count:
                 break
         return found
+
+    def confirms(self, row: int) -> bool:
+        return self._screen.confirms(row)

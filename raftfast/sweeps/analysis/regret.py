@@ -43,6 +43,10 @@ class Screen:
         """Return the first `count` of these configurations that pass, or all that pass."""
         return list(map(int, rows[:count]))
 
+    def confirms(self, row: int) -> bool:
+        """Test a winner further. After a failure, the decision must be made again."""
+        return True
+
 
 class Costs(NamedTuple):
     """A metric on a scale on which differences are regrets, and smaller values are better.

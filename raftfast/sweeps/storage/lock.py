@@ -22,7 +22,7 @@ class Lock:
     SQLite's locks on it. Also, on macOS and NFS our lock would block SQLite itself.
     """
 
-    def __init__(self, path: str | os.PathLike[str]) -> None:
+    def __init__(self, path: str | os.PathLike[str], *, waits: bool = True) -> None:
         """Acquire the lock.
 
         Raises RunError if another sweep holds the lock, and InputError if the folder is missing or
@@ -37,7 +37,7 @@ class Lock:
             raise InputError(f"folder {folder!r} does not exist", source=self._shown)
         until = time.monotonic() + _TIMEOUT_S
         while (file := self._take()) is None:
-            if time.monotonic() > until:
+            if not waits or time.monotonic() > until:
                 raise RunError(f"{self._shown}: another sweep is writing to it")
             time.sleep(_POLL_S)
         self._file = file

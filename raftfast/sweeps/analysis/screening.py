@@ -1,0 +1,105 @@
+"""Repeats a sweep's decision until the winner has passed every check and the system's limits."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, replace
+from types import MappingProxyType
+from typing import NamedTuple
+
+import numpy as np
+
+from ...errors import RaftfastError
+from ...scenarios.problems import Severity
+from .cluster_runs import ClusterRuns
+from .next_sweep import faster_rejected
+from .problems import ConfigurationProblems, WithinLimits
+from .recommendation import SweepRecommendation, Unchecked
+from .regret import Decision, Screen
+from .stability import Instability, StabilityChecks, Tolerance, find_tolerance
+
+_JUDGED = 64
+"""If the real system permits this many of the best configurations, its limits change nothing."""
+
+
+class Outcome(NamedTuple):
+    """The attributes of a `SweepRecommendation` that may depend on simulations."""
+
+    decision: Decision
+    stable: Collection[int] | None = None
+    unstable: Mapping[int, Instability] = MappingProxyType({})
+    unchecked: Unchecked | None = None
+    tolerance: Tolerance | None = None
+    refused: int | None = None
+
+
+@dataclass(frozen=True)
+class Screening:
+    """Makes the recommendation from a function that decides, and one that `describe`s the result.
+
+    `decide` receives a screen, and the number of the best configurations that it must test.
+    """
+
+    decide: Callable[[Screen, int], Decision]
+    describe: Callable[[Outcome], SweepRecommendation]
+    problems: ConfigurationProblems
+
+    def unchecked(self, reason: Unchecked | None) -> SweepRecommendation:
+        """Recommend a configuration without any simulation."""
+        return self.describe(self._within_limits(Screen(), 1)._replace(unchecked=reason))
+
+    def checked(self, checks: StabilityChecks, listed: int) -> SweepRecommendation:
+        while True:
+            outcome = self._within_limits(checks, listed)
+            if error := checks.common_error():
+                return self.unchecked(Unchecked(error=error))
+            outcome = outcome._replace(stable=frozenset(checks.stable), unstable=checks.rejected)
+            recommendation = self.describe(outcome)
+            if not any(flaw.stability.is_rough for flaw in checks.rejected.values()):
+                return recommendation
+            # The report prints one rate, and the full check for that rate may change the order.
+            faster = faster_rejected(recommendation)
+            printed = faster.row if faster else int(outcome.decision.order[0])
+            if not checks.refine(printed):
+                return recommendation
+
+    def _confirmed(self, screen: Screen, listed: int) -> Decision:
+        while True:
+            decision = self.decide(screen, listed)
+            if decision.winner is None or screen.confirms(decision.winner):
+                return decision
+
+    def _within_limits(self, screen: Screen, listed: int) -> Outcome:
+        """Decide among the configurations that the system permits, or else among all."""
+        unlimited = self._confirmed(screen, listed)
+        if unlimited.winner is None:
+            return Outcome(unlimited)
+        qualifying = unlimited.order[unlimited.qualifies[unlimited.order]]
+        relevant = {*qualifying[:_JUDGED].tolist(), *unlimited.leaders.tolist()}
+        if not any(map(self.problems.disqualification, relevant)):
+            return Outcome(unlimited)
+        limited = self._confirmed(WithinLimits(self.problems, screen), listed)
+        if limited.winner is None:
+            return Outcome(unlimited)
+
+        worst_regrets = unlimited.regrets.max(axis=1)
+        faster = qualifying[worst_regrets[qualifying] < worst_regrets[limited.winner]]
+        refused = list(filter(self._is_only_refused, faster[:_JUDGED].tolist()))
+        stable = screen.first(np.array(refused, dtype=np.int64))
+        return Outcome(limited, refused=stable[0] if stable else None)
+
+    def _is_only_refused(self, row: int) -> bool:
+        found = self.problems.disqualification(row)
+        return found is not None and found.problem.severity == Severity.REFUSED
+
+
+def with_tolerance(recommendation: SweepRecommendation, runs: ClusterRuns) -> SweepRecommendation:
+    """Add the longest stall that the winner tolerates, if it can be simulated."""
+    winner = recommendation.winner
+    if winner is None or recommendation.unchecked:
+        return recommendation
+    try:
+        tolerance = find_tolerance(runs, sorted(recommendation.problems.points(winner)))
+    except RaftfastError:
+        return recommendation
+    return replace(recommendation, tolerance=tolerance)

@@ -46,6 +46,9 @@ _SLOW_PAIRS = [
 _MEMBER_DOWN = {"under": "member-down"}
 _SLOW_KEYS = {
     "etcd under member-down, 0.1 % loss": trials(20, ETCD | _MEMBER_DOWN | {"network.loss": 0.001}),
+    "etcd under member-down, latency p50 = 2, p99 = 20": trials(
+        5, ETCD | _MEMBER_DOWN | {"network.latency_ms": {"p50": 2, "p99": 20}}
+    ),
     "consul under member-down, process_ms = 0.05": trials(
         1, {"preset": "consul", "node.process_ms": 0.05} | _MEMBER_DOWN
     ),

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..errors import RaftfastError
+from ..scenarios.distributions import median_ms
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import BLOCK
 from .engine_config import engine_config
@@ -25,6 +26,7 @@ _OFF_AT_ZERO = ("network.loss", "network.duplicate", "node.process_ms", "scenari
 _FREE_RUNNING = Suspect(
     "timeouts.timer", "free-running", "timeouts.timer, with a new timeout at each expiry,"
 )
+_LONG_TAIL = Suspect("network.latency_ms", "tail", "network.latency_ms, with its long tail,")
 _JITTER = Suspect("timeouts.timer", "jitter", "timeouts.timer, with its jitter windows,")
 _RANDOM_POLLS = Suspect(
     "timeouts.poll_ms", "random", "timeouts.poll_ms, with a random time for each poll,"
@@ -135,6 +137,9 @@ def _suspects(scenario: Scenario) -> Iterator[tuple[Suspect, Mapping[str, Any]]]
         yield _RANDOM_POLLS, {"timeouts.poll_ms": 0}
     if scenario.timeouts.formula:
         yield strategy_suspect(scenario), {"timeouts.strategy": "uniform"}
+    latency = scenario.network.latency_ms
+    if latency is not None and latency.kind not in ("constant", "uniform"):
+        yield _LONG_TAIL, {"network.latency_ms": median_ms(latency)}
     tables = scenario.to_dict()
     links = tables["network"].get("link", [])
     if any(link.get("loss") for link in links):

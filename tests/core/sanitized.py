@@ -66,7 +66,12 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(
-    "generator", [shortcut_scenarios.any_cluster, *shortcut_scenarios.SPECIAL_CLUSTERS]
+    "generator",
+    [
+        shortcut_scenarios.any_cluster,
+        shortcut_scenarios.cluster_with_tails,
+        *shortcut_scenarios.SPECIAL_CLUSTERS,
+    ],
 )
 def test_clusters_that_run_for_long(generator) -> None:
     cases = shortcuts.scenarios(generator, 0)

@@ -79,11 +79,13 @@ STRATEGIES = [*map(watched, KNOWN_RULES), Counting, CountingRules]
 STRATEGIES += [sometimes_short, named_gap, late_gap]
 
 
-def random_scenario(seed):
+def random_scenario(seed, has_tails=False):
     rng = random.Random(seed)
     special = (*shortcut_scenarios.SPECIAL_CLUSTERS, shortcut_scenarios.troubled_cluster)
     for _ in itertools.count():
         tables = rng.choice([shortcut_scenarios.any_cluster, rng.choice(special)])(rng)
+        if has_tails:
+            tables = shortcut_scenarios.cluster_with_tails(rng)
         timeouts = tables.setdefault("timeouts", {})
         timeouts.pop("strategy", None)
         if rng.random() < 0.5:
@@ -104,9 +106,9 @@ def outcome(shortcut, config, seed):
     "part", [slice(40), pytest.param(slice(40, None), marks=pytest.mark.slow)], ids=str
 )
 def test_random_scenarios_agree_with_the_event_loop(part):
-    for seed in seeds(400)[part]:
+    for seed in seeds(480)[part]:
         calls.clear()
-        scenario = random_scenario(seed)
+        scenario = random_scenario(seed, has_tails=seed % 6 == 5)
         config = engine_config(scenario)
         is_same = outcome("event loop", config, seed) == outcome("none", config, seed)
         assert is_same, f"seed {seed}:\n{scenario.to_toml()}"

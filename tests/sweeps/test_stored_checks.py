@@ -93,7 +93,7 @@ def test_unusable_checks_are_run_again(tasks, swept, path, damage):
     ((text,),) = execute(path, "SELECT value FROM meta WHERE key = ?", (KEY,))
     stored = json.loads(text)
     # If these results were used, nothing would be stable.
-    stored["results"] = dict.fromkeys(stored["results"], (50.0, 0.0, "", False, False))
+    stored["results"] = dict.fromkeys(stored["results"], (50.0, 0.0))
     if damage == "checksum":
         execute(path, "UPDATE meta SET value = ? WHERE key = ?", (json.dumps(stored), KEY))
     elif damage == "type":

@@ -81,7 +81,9 @@ def _instability(names: ConfigurationNames, flaw: Instability) -> str:
     count = amount(rounded)
     if rounded == 1:  # Add digits, because two would hide that the rate exceeds 1.
         count = f"{stability.needless_per_month:.3f}"
-    assumption = "assuming one missed heartbeat a day"
-    if stability.counts_writes:
-        assumption = "counting your slow disk writes and one missed heartbeat a day"
-    return f"it causes about {count} needless elections a month{within} ({assumption})"
+    cause = "assuming one missed heartbeat a day"
+    if stability.is_from_spikes:
+        cause = "from latency spikes"
+    elif stability.counts_writes:
+        cause = "counting your slow disk writes and one missed heartbeat a day"
+    return f"it causes about {count} needless elections a month{within} ({cause})"

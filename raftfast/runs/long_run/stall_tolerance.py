@@ -9,12 +9,9 @@ import numpy as np
 from ..._util.limits import NS_PER_MS
 from ...core import constants as c
 from ...scenarios.consistency import has_timely_heartbeats
-from ...scenarios.distributions import fraction_above, median_ms
 from ...scenarios.scenario import Scenario
-from ...scenarios.simulated import Simulated
 from .player import Player, episodes
 from .stability import HEARTBEATS_MAX, has_other_candidates
-from .stalls import MONTH_MS
 from .trials import Pilot
 
 _CLUSTERS = 40
@@ -67,19 +64,3 @@ def _is_tolerated(stall_ms: float, player: Player, seed: int) -> bool:
         if deposed > _DEPOSED_MAX:
             return False
     return True
-
-
-def has_spikes(cluster: Simulated, tolerated_ms: float) -> bool:
-    """Return whether a heartbeat is late by half the tolerated stall at least once a month.
-
-    Long runs simulate only a few thousand heartbeats, so they miss the effect of rare delays.
-    """
-    network = cluster.network
-    delays = [network.latency_ms, cluster.node.process_ms]
-    delays += [link.latency_ms for link in network.link]
-    heartbeats = cluster.cluster.nodes * MONTH_MS / cluster.timeouts.heartbeat_ms
-    for delay in filter(None, delays):
-        late_ms = median_ms(delay) + tolerated_ms / 2
-        if heartbeats * fraction_above(delay, late_ms) >= 1:
-            return True
-    return False

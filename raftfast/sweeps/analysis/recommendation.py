@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ..._util.array_types import Bools, Floats, Ints
 from ..._util.displayed import Displayed
 from ...errors import InputError
+from ...runs.long_run.spikes import SpikeRun
 from ...scenarios.range_parts import RANGES
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric
@@ -98,6 +99,7 @@ class SweepRecommendation(Displayed):
         problems: The objections of the real system to each configuration.
         refused: A row that is stable and faster than the winner, but that the system refuses, or
             None.
+        spike_run: The winner's search for latency spikes, unless it was conclusive or not needed.
         is_unfinished: Whether some of the points in question are not finished.
         omits_slow_writes: Whether an earlier release left slow writes out of the stall metrics.
     """
@@ -131,6 +133,7 @@ class SweepRecommendation(Displayed):
     tolerance: Tolerance | None
     problems: ConfigurationProblems
     refused: int | None
+    spike_run: SpikeRun | None
     is_unfinished: bool
     omits_slow_writes: bool
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...errors import RaftfastError
+from ...runs.long_run.spikes import SpikeRun
 from ...scenarios.problems import Severity
 from .cluster_runs import ClusterRuns
 from .next_sweep import faster_rejected
@@ -31,6 +32,7 @@ class Outcome(NamedTuple):
     unchecked: Unchecked | None = None
     tolerance: Tolerance | None = None
     refused: int | None = None
+    spike_run: SpikeRun | None = None
 
 
 @dataclass(frozen=True)
@@ -53,7 +55,11 @@ class Screening:
             outcome = self._within_limits(checks, listed)
             if error := checks.common_error():
                 return self.unchecked(Unchecked(error=error))
-            outcome = outcome._replace(stable=frozenset(checks.stable), unstable=checks.rejected)
+            outcome = outcome._replace(
+                stable=None if checks.has_stalls else frozenset(checks.stable),
+                unstable=checks.rejected,
+                spike_run=_weakest_run(checks, outcome.decision.winner),
+            )
             recommendation = self.describe(outcome)
             if not any(flaw.stability.is_rough for flaw in checks.rejected.values()):
                 return recommendation
@@ -93,13 +99,21 @@ class Screening:
         return found is not None and found.problem.severity == Severity.REFUSED
 
 
+def _weakest_run(checks: StabilityChecks, winner: int | None) -> SpikeRun | None:
+    """Return the winner's search for spikes that leaves the most doubt, if any leaves some."""
+    runs = [] if winner is None else checks.spike_runs[winner]
+    open_runs = [run for run in runs if not run.is_conclusive]
+    return min(open_runs, key=lambda run: (-run.elections, run.months), default=None)
+
+
 def with_tolerance(recommendation: SweepRecommendation, runs: ClusterRuns) -> SweepRecommendation:
     """Add the longest stall that the winner tolerates, if it can be simulated."""
     winner = recommendation.winner
     if winner is None or recommendation.unchecked:
         return recommendation
     try:
-        tolerance = find_tolerance(runs, sorted(recommendation.problems.points(winner)))
+        stall_ms = find_tolerance(runs, sorted(recommendation.problems.points(winner)))
     except RaftfastError:
         return recommendation
+    tolerance = Tolerance(stall_ms, has_spikes=recommendation.spike_run is not None)
     return replace(recommendation, tolerance=tolerance)

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from ...errors import RaftfastError
+from ...runs.long_run.spikes import SpikeRun
 from ...runs.long_run.stability import Stability
 from ...version import VERSION
 from ..specs.spec import Spec
@@ -20,7 +21,7 @@ class _Checks(msgspec.Struct):
     """The results by the name of their task, and everything that they depend on."""
 
     origin: list[str]
-    results: dict[str, Stability | float]
+    results: dict[str, Stability | SpikeRun | float]
 
 
 @contextmanager
@@ -36,7 +37,7 @@ def stored_checks(spec: Spec, meta: MetaTable) -> Iterator[dict[str, Any]]:
     finally:
         if len(results) > count:
             # Unlike msgspec, the module json can write inf.
-            meta.keep_checks(json.dumps({"origin": origin, "results": results}))
+            meta.keep_checks(json.dumps(msgspec.to_builtins(_Checks(origin, results))))
 
 
 def _read(meta: MetaTable, origin: list[str]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from .event_overlaps import has_interfering_events
+from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
 from .named_strategies import underlying_strategy
 from .preset import is_before
 from .round_trips import round_trip_ms
@@ -23,7 +23,7 @@ _OUTAGE_METRICS = (
 )
 
 
-LATEST = "0.10.0"
+LATEST = "0.11.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -32,6 +32,10 @@ def behaviour_corrections(
 ) -> Iterator[str]:
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    if is_before(version, "0.11.0") and has_end_at_an_event(simulated):
+        yield "the end of a for_ms, which now precedes the events of the same moment"
+    if is_before(version, "0.11.0") and has_meeting_disk_stalls(simulated):
+        yield "disk stalls, of which one no longer shortens another"
     if is_before(version, "0.10.0") and has_interfering_events(simulated):
         yield "the end of an event, which now undoes only that event"
     if is_before(version, "0.10.0") and simulated._with_learners_counted():
@@ -46,8 +50,11 @@ def behaviour_corrections(
         yield "the count of messages, which now includes responses that waited for a write"
     if is_before(version, "0.6.0") and simulated.protocol.pre_vote == "on":
         yield "pre-votes, which a server now grants if it knows no leader"
-    if not is_before(version, "0.5.0"):
-        return
+    if is_before(version, "0.5.0"):
+        yield from _corrections_of_0_5(simulated, metric)
+
+
+def _corrections_of_0_5(simulated: Scenario, metric: str) -> Iterator[str]:
     timeouts = simulated.timeouts
     has_faults = bool(simulated.scenario.event)
     logs_grow = simulated.stop.on == "duration"

@@ -1,7 +1,9 @@
 """Finds scripts in which one event can disturb the end of another.
 
 Before 0.10.0, the end of an event applied the opposite action, and a crash or a pause of a server
-that already had that fault was dropped. Results have changed only for the scripts found here.
+that already had that fault was dropped. Before 0.11.0, an event could begin before a hold ended at
+the same moment, and a disk stall could replace another. Results have changed only for the scripts
+found here.
 """
 
 from __future__ import annotations
@@ -9,9 +11,11 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from functools import lru_cache
+from itertools import combinations
 
+from .._util.limits import ns
 from .caveats import begins_too_late
-from .distributions import fraction_above
+from .distributions import fraction_above, median_ms
 from .fault_events import RANDOM_SIDES, group_numbers
 from .schema import Event
 from .simulated import Simulated
@@ -23,10 +27,43 @@ _REPEATED_MS = (1e-6, math.inf)  # A repetition practically never falls on the f
 
 
 def has_interfering_events(simulated: Simulated) -> bool:
-    horizon_ms = simulated.stop.horizon_ms
-    events = [event for event in simulated.scenario.event if not begins_too_late(event, horizon_ms)]
     has_spare_servers = len(simulated.cluster.running) > 2
-    return _events_interfere(tuple(events), has_spare_servers)
+    return _events_interfere(_timely_events(simulated), has_spare_servers)
+
+
+def has_end_at_an_event(simulated: Simulated) -> bool:
+    """Return whether a hold can end at the very moment at which an event begins."""
+    return _ends_at_an_event(_timely_events(simulated))
+
+
+def has_meeting_disk_stalls(simulated: Simulated) -> bool:
+    """Return whether a disk can stall again before its stalled write has finished."""
+    stalls = [event for event in _timely_events(simulated) if event.do == "disk-stall"]
+    if any(stall.every_ms is not None for stall in stalls):
+        return True
+    return any(_may_share_server(*pair) for pair in combinations(stalls, 2))
+
+
+def _timely_events(simulated: Simulated) -> tuple[Event, ...]:
+    horizon_ms = simulated.stop.horizon_ms
+    events = simulated.scenario.event
+    return tuple(event for event in events if not begins_too_late(event, horizon_ms))
+
+
+@lru_cache(maxsize=64)
+def _ends_at_an_event(events: Sequence[Event]) -> bool:
+    fixed = [event for event in events if event.at_ms and event.at_ms[0] == event.at_ms[1]]
+    starts_ns = {ns(event.at_ms[0]) for event in fixed if event.at_ms}
+    for event in fixed:
+        if event.for_ms is None or event.at_ms is None or event.do == "disk-stall":
+            continue
+        start_ns = ns(event.at_ms[0])
+        if event.for_ms.kind in ("mixture", "samples") and max(starts_ns) > start_ns:
+            return True  # Some of its values may be round numbers.
+        length_ns = ns(median_ms(event.for_ms))
+        if length_ns and start_ns + length_ns in starts_ns:
+            return True
+    return False
 
 
 @lru_cache(maxsize=64)  # The points of a sweep share their scripts.

@@ -3,10 +3,12 @@
 import itertools
 import random
 from collections import Counter, defaultdict
+from functools import partial
 
 import pytest
 
-from raftfast import Scenario, trace
+from raftfast import Scenario, run, trace
+from raftfast.scenarios.corrections import behaviour_corrections
 
 from ..support import held as model
 from ..support.examples import seeds
@@ -16,12 +18,28 @@ pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 DURATION_MS = 400
 LATENCY_MS = 2
+GRID_MS = 50
 INTERPRETED_EVERY = 25  # The interpreted backend takes longer than all the rest.
 PLACEHOLDERS = ("leader", "follower", "random")
 ACTIONS = (
     *("crash", "crash", "restart", "pause", "pause", "resume", "transfer", "disk-stall"),
     *("isolate", "partition", "partition", "heal", "block", "unblock", "slow"),
 )
+
+
+def grid_event(rng, nodes):
+    """An event with round times, which names its servers by their ids."""
+    while True:
+        event = random_event(rng, nodes)
+        if not any(name in str(event) for name in PLACEHOLDERS):
+            break
+    event.pop("every_ms", None)
+    event["at_ms"] = GRID_MS * rng.randint(1, 4)
+    if event["do"] == "transfer":
+        event["to"] = rng.randrange(3)
+    if "for_ms" in event:
+        event["for_ms"] = GRID_MS * rng.choice([0, 1, 1, 1, 2, 3])
+    return event
 
 
 def random_event(rng, nodes):
@@ -64,7 +82,8 @@ def random_script(seed):
     """The tables of a scenario, in which nothing but the events loses or delays a message."""
     rng = random.Random(seed)
     nodes = rng.choice([3, 3, 4, 5])
-    events = [random_event(rng, nodes) for _ in range(rng.randint(2, 7))]
+    make_event = grid_event if seed % 2 else random_event
+    events = [make_event(rng, nodes) for _ in range(rng.randint(2, 7))]
     has_writes = any(event["do"] == "disk-stall" for event in events)
     kind = rng.choice(["steady", "steady", "cold-start", "leader-crash"])
     return {
@@ -83,7 +102,7 @@ def ns(at_ms):
 
 
 def occurrences(script):
-    """The entry that occurs at each time, from a script that only marks the times."""
+    """The entries that occur at each time, from a script that only marks the times."""
     marks = []
     for entry, event in enumerate(script["scenario"]["event"]):
         timing = {key: event[key] for key in ("at_ms", "every_ms") if key in event}
@@ -92,7 +111,11 @@ def occurrences(script):
     marked = {**script, "scenario": {"kind": "steady", "event": marks}}
     marked["timeouts"] = {"election_ms": [4000, 8000], "heartbeat_ms": 1500}
     events = trace(Scenario.from_dict(marked)).events
-    return {ns(x.at_ms): round(x.add_ms) - 1 for x in events if x.event == "slow"}
+    entries_at = defaultdict(list)
+    for event in events:
+        if event.event == "slow":
+            entries_at[ns(event.at_ms)].append(round(event.add_ms) - 1)
+    return {at: sorted(entries) for at, entries in entries_at.items()}
 
 
 class Observed:
@@ -154,12 +177,12 @@ def possible_targets(event, traced, observed, nodes):
     return [pairs if event["one_way"] else pairs | {(j, i) for i, j in pairs}]
 
 
-def explains(holds, traced, observed, absent):
+def explains(holds, messages, observed, absent):
     if model.held(holds, "down", absent) != observed.down:
         return False
     if model.held(holds, "paused") != observed.paused:
         return False
-    for event in traced:
+    for event in messages:
         link = (event.server, event.peer)
         is_cut = link in model.held(holds, "cut")
         if event.event == "lose" and not is_cut and event.peer not in observed.down:
@@ -178,26 +201,45 @@ def assert_model_agrees(script):
     traced_at = defaultdict(list)
     for event in trace(Scenario.from_dict(script)).events:
         traced_at[max(0, ns(event.at_ms))].append(event)
-    entry_at = occurrences(script)
-    ends = {at + ns(events[entry].get("for_ms", 0)) for at, entry in entry_at.items()}
+    entries_at = occurrences(script)
+    ends = Counter(
+        at + ns(events[entry]["for_ms"])
+        for at, entries in entries_at.items()
+        for entry in entries
+        if "for_ms" in events[entry]
+    )
 
     crashed = [model.Hold("down", x.server) for x in traced_at[0] if x.event == "crash"]
     candidates, observed, covered = {frozenset(crashed)}, Observed(absent), Counter()
-    for now in sorted(at for at in {*traced_at, *entry_at, *ends} if at < ns(DURATION_MS)):
+    stalls = [event for event in events if event["do"] == "disk-stall"]
+    knows_disks = not any(stall["who"] in ("random", "follower") for stall in stalls)
+    disks = model.Disks()
+    for now in sorted(at for at in {*traced_at, *entries_at, *ends} if at < ns(DURATION_MS)):
         traced = traced_at[now]
+        entries = entries_at.get(now, [])
         candidates = {model.in_force(holds, now) for holds in candidates}
-        if now in entry_at:
-            event = events[entry_at[now]]
+        for entry in entries:
+            event = events[entry]
             covered[event["do"], "leader" if observed.leading else "no leader"] += 1
             choices = possible_targets(event, traced, observed, cluster["nodes"])
             candidates = {
-                model.after(holds, entry_at[now], event, targets, now, absent)
+                model.after(holds, entry, event, targets, now, absent)
                 for holds, targets in itertools.product(candidates, choices)
             }
+            if event["do"] == "disk-stall" and knows_disks:
+                covered.update(disks.stall(choices[0], ns(event["for_ms"]), now))
+        candidates = {model.in_force(holds, now) for holds in candidates}  # This ends for_ms = 0.
         for event in traced:
             observed.add(event)
-        candidates = {holds for holds in candidates if explains(holds, traced, observed, absent)}
+            if event.event == "crash":
+                disks.crash(event.server)
+            if event.event == "write" and knows_disks:
+                assert ns(event.written_ms) == disks.write(event.server, now), script
+        # Messages of a moment with several changes may have been sent between any two of them.
+        messages = traced if len(entries) + ends[now] <= 1 else []
+        candidates = {holds for holds in candidates if explains(holds, messages, observed, absent)}
         assert candidates, f"the trace differs at {now} ns of {script}"
+        covered["an end at an event"] += bool(entries and ends[now])
         kinds = Counter((hold.kind, hold.target) for hold in next(iter(candidates)))
         covered.update((kind, "overlap") for (kind, _), count in kinds.items() if count > 1)
     return covered
@@ -215,4 +257,63 @@ def test_traces_agree_with_the_model_and_so_do_shortcuts_and_backends(part):
         compare(Scenario.from_dict(script), trials=2, interpreted=int(is_interpreted))
     situations = itertools.product(ACTIONS, ["leader", "no leader"])
     overlaps = itertools.product(model.KINDS.values(), ["overlap"])
-    assert set(covered) == {*situations, *overlaps}
+    meetings = ["an end at an event", "stalls wait for one write", "a stall during a stalled write"]
+    assert set(covered) == {*situations, *overlaps, *meetings}
+
+
+ENDS = {"crash": "restart", "pause": "resume", "block": "unblock"}
+ENDS |= dict.fromkeys(("isolate", "partition", "slow"), "heal")
+
+
+@pytest.mark.parametrize("do", ENDS)
+def test_for_ms_equals_an_explicit_end_before_the_events_of_that_moment(do):
+    for seed in seeds(30):
+        rng = random.Random(seed)
+        script = random_script(2 * seed + 1)
+        events = iter(partial(grid_event, rng, script["cluster"]["nodes"]), None)
+        fault = next(event for event in events if event["do"] == do)
+        fault |= {"at_ms": GRID_MS, "for_ms": GRID_MS}
+        # Clients write before each listed event, so an explicit end would add a write.
+        later = [*itertools.islice((x for x in events if x["do"] != "disk-stall"), 4)]
+        for place, event in enumerate(later):
+            event["at_ms"] = GRID_MS * (2 if place < 3 else 3)
+        end = {key: fault[key] for key in ("who", "from", "to", "one_way") if key in fault}
+        end = {} if ENDS[do] == "heal" else end
+        endless = {key: value for key, value in fault.items() if key != "for_ms"}
+        explicit = [endless, {"do": ENDS[do], "at_ms": 2 * GRID_MS, **end}, *later]
+        digests = set()
+        for listed in [fault, *later], [*later, fault], explicit:
+            scenario = {**script, "scenario": {"kind": "steady", "event": listed}}
+            digests.add(run(scenario, trials=5).digest)
+        assert len(digests) == 1, explicit
+
+
+@pytest.mark.parametrize("writes_block", ["everything", "sending", "nothing"])
+@pytest.mark.parametrize("later_ms", [0, 0.001, 1000])
+def test_a_short_disk_stall_does_not_shorten_a_long_one(writes_block, later_ms):
+    def written_ms(*stalls):
+        events = [{"do": "disk-stall", "who": 0, "at_ms": at, "for_ms": ms} for at, ms in stalls]
+        keys = {"kind": "steady", "writes_per_s": 20, "writes_block": writes_block, "leader": 0}
+        scenario = Scenario.of("etcd", **keys, event=events, duration=9000, nodes=1)
+        return [event.written_ms for event in trace(scenario).events if event.event == "write"]
+
+    (alone_ms,) = written_ms((100, 8000))
+    assert set(written_ms((100, 8000), (100 + later_ms, 10))) == {alone_ms}
+
+
+@pytest.mark.parametrize(
+    ("events", "is_corrected"),
+    [
+        ([("crash", 0, 100, 100), ("pause", 0, 200, 50)], True),
+        ([("crash", 0, 100, 100), ("pause", 0, 201, 50)], False),
+        ([("crash", 0, 100, 0), ("pause", 0, 100, 50)], False),
+        ([("disk-stall", 0, 100, 100), ("pause", 0, 200, 50)], False),
+        ([("disk-stall", 0, 100, 100), ("disk-stall", 0, 900, 50)], True),
+        ([("disk-stall", 0, 100, 100), ("disk-stall", 1, 100, 50)], False),
+    ],
+)
+def test_only_scripts_whose_faults_meet_count_as_corrected(events, is_corrected):
+    tables = [dict(zip(("do", "who", "at_ms", "for_ms"), event, strict=True)) for event in events]
+    scenario = Scenario.of("etcd", kind="steady", writes_per_s=20, event=tables)
+    assert any(behaviour_corrections(scenario, "0.10.0")) == is_corrected
+    assert not any(behaviour_corrections(scenario, "0.11.0"))

@@ -51,3 +51,31 @@ def after(holds, entry, event, targets, now_ns, absent):
     add_ns = round(event.get("add_ms", 0) * 1e6)
     new = {Hold(KINDS[do], target, entry, until_ns, add_ns, now_ns) for target in targets}
     return frozenset(holds | new)
+
+
+class Disks:
+    """The stalls that wait for each server's next write, and the end of its last stalled write."""
+
+    def __init__(self):
+        self.waiting_ns = {}
+        self.busy_until_ns = {}
+
+    def stall(self, servers, length_ns, now_ns):
+        """Add a stall, and return the ways in which it meets other stalls."""
+        meetings = []
+        for server in servers:
+            if self.waiting_ns.get(server):
+                meetings.append("stalls wait for one write")
+            if self.busy_until_ns.get(server, 0) > now_ns:
+                meetings.append("a stall during a stalled write")
+            self.waiting_ns[server] = max(self.waiting_ns.get(server, 0), length_ns)
+        return meetings
+
+    def write(self, server, now_ns):
+        """Begin a stalled write, and return its end."""
+        end_ns = max(self.busy_until_ns.get(server, 0), now_ns + self.waiting_ns.pop(server))
+        self.busy_until_ns[server] = end_ns
+        return end_ns
+
+    def crash(self, server):
+        self.busy_until_ns.pop(server, None)

@@ -18,6 +18,7 @@ from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import EVENTS, FORMULA, PARAMETERS, STRATEGY, TIME_UNIT
+from ..scenarios.strategy_code import Code
 from ..sweeps.specs.identity import KeyChange
 from ..version import VERSION
 from .baseline import UNNAMED, Baseline, main_name
@@ -92,13 +93,9 @@ def find_reference(baseline: Baseline, scenario: Scenario, *, changed: bool) -> 
         subject = _CORRECTED_PARTS.get(change.key, "preset")
         other_causes.append(change._replace(note=f"raftfast corrected the {subject}"))
     code = scenario.timeouts.code
-    if (
-        code is not None
-        and not user_changes
-        and record.scenario.get(STRATEGY) not in code.references
-    ):
-        other_causes.append(f"the source of {code.name} has changed")
     version = baseline.raftfast.version
+    if code and not user_changes and _has_other_text(code, record.scenario.get(STRATEGY), version):
+        other_causes.append(f"the source of {code.name} has changed")
     if version == VERSION:
         return Reference(record, user_changes, other_causes)
     other_causes.append(KeyChange("raftfast", version, VERSION, PLACES))
@@ -225,3 +222,11 @@ def _group_headings(measured: Mapping[str, Elections]) -> list[str]:
     """Return the columns that grouped the rows, parsed from a name such as "a=1, b=2"."""
     first_name = next(iter(measured))
     return re.findall(r"(?:^|, )([^=,]+)=", first_name)
+
+
+def _has_other_text(code: Code, stored: object, version: str) -> bool:
+    """Return whether the reference that a release has stored shows that the code has changed."""
+    if stored == code.reference or (is_before(version, "0.10.0") and stored in code.references):
+        return False
+    # The hash that 0.10.0 gave to an object cannot be computed any more.
+    return code.origin is not None or version != "0.10.0"

@@ -1,14 +1,20 @@
 """A sweep resumes with the code and the values with which it began, and with no others."""
 
 import gzip
+import itertools
+import math
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 import raftfast
 from raftfast import InputError
+from raftfast.checks.counterparts import _has_other_text
+from raftfast.sweeps import stored_code
+from raftfast.sweeps.storage import code_records
 
 from ..released.af4bbc6.shy import Shy
 from ..support.command import environment
@@ -184,10 +190,97 @@ def unpack(path):
     return name
 
 
+@pytest.mark.parametrize("release", ["af4bbc6", "4be862c"])
 @pytest.mark.parametrize("order", [1, -1])
-def test_a_file_of_0_9_0_merges_with_a_new_shard_and_then_resumes(in_tmp_path, order):
-    old = unpack(TESTS / "released/af4bbc6/rules.db.gz")
+def test_an_old_file_merges_with_a_new_shard_and_then_resumes(in_tmp_path, order, release):
+    old = unpack(TESTS / f"released/{release}/rules.db.gz")
     swept(Shy, 60, "new.db", seed=11, shard=(2, 2))
     with raftfast.merge("all.db", [old, "new.db"][::order]) as points:
         assert points["trials"].tolist() == [50, 60]
     assert swept(Shy, 60, "all.db", seed=11) == 10
+
+
+RARELY = """
+import json, os
+DATA = {"ms": [json.load(open("data.json"))], "env": [float(os.environ["EXTRA_MS"])]}
+
+def mine(draw):
+    return draw.uniform_ms - (DATA["ms"][0] + DATA["env"][0] if draw.u < 0.01 else 0)
+"""
+
+
+@pytest.fixture
+def rarely(here, monkeypatch):
+    """Return a function that defines a strategy whose data affect one draw in a hundred."""
+    monkeypatch.setattr(stored_code, "_SAMPLE_TRIALS", 128)
+    monkeypatch.setattr(stored_code, "_SAMPLE_S", math.inf)
+
+    def define(data_ms=1, variable_ms=1):
+        Path("data.json").write_text(str(data_ms), "utf-8")
+        monkeypatch.setenv("EXTRA_MS", str(variable_ms))
+        return defined(RARELY, "rarely.py")["mine"]
+
+    return define
+
+
+@pytest.mark.parametrize("change", [{"data_ms": 2}, {"variable_ms": 2}])
+def test_changed_data_stop_a_sweep_through_the_sample(rarely, change):
+    swept(rarely(), 2, shard=(1, 2))
+    swept(rarely(**change), 2, "other.db", shard=(2, 2))
+    with pytest.raises(InputError, match="the same trials give other results"):
+        swept(rarely(**change), 2)
+    with pytest.raises(InputError, match="the same trials give other results"):
+        raftfast.merge("all.db", ["r.db", "other.db"])
+    assert swept(rarely(), 2) == 2
+
+
+def test_samples_of_fast_and_slow_machines_agree(rarely, monkeypatch):
+    swept(rarely(), 2, "fast.db", shard=(1, 2))
+    ticks = itertools.count()
+    monkeypatch.setattr(stored_code, "time", SimpleNamespace(thread_time=lambda: next(ticks)))
+    monkeypatch.setattr(stored_code, "_SAMPLE_S", 12)
+    swept(rarely(), 2, "slow.db", shard=(2, 2))
+    assert swept(rarely(), 3, "fast.db", shard=(1, 2)) == 1
+    lengths = []
+    for path in "slow.db", "fast.db":
+        with raftfast.SweepResult.open(path) as result:
+            lengths += [len(record["sample"]) for record in result._store.meta.code().values()]
+    assert 0 < lengths[0] < lengths[1]
+    raftfast.merge("all.db", ["slow.db", "fast.db"]).close()
+
+
+def test_a_correction_of_the_engine_is_not_mistaken_for_a_changed_strategy(rarely, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(stored_code, "VERSION", "0.10.5")
+        earlier.setattr(stored_code._Sample, "_digest", lambda *_: "before the correction")
+        swept(rarely(), 2, shard=(1, 2))
+    swept(rarely(), 2, "new.db", shard=(2, 2))
+    with pytest.raises(InputError, match="the same trials give other results"):
+        swept(rarely(), 2)
+    monkeypatch.setattr(
+        code_records, "corrections_since", lambda _, version: version == "0.10.5" and ["a rule"]
+    )
+    raftfast.merge("all.db", ["r.db", "new.db"]).close()
+    assert swept(rarely(), 2) == 2
+
+
+@pytest.mark.parametrize("release", ["af4bbc6", "4be862c"])
+def test_an_old_file_that_cannot_be_compared_merges_with_a_warning(in_tmp_path, release):
+    old = unpack(TESTS / f"released/{release}/rules.db.gz")
+    swept(Shy, 60, "whole.db", seed=11)  # Only a shard stores the hash of 0.9.0.
+    with pytest.warns(raftfast.Notice, match="merging the files by that name"):
+        raftfast.merge(old, ["whole.db"]).close()
+    assert swept(Shy, 61, old, seed=11) == 2
+
+
+def test_only_a_shard_computes_the_hash_of_0_9_0(in_tmp_path, monkeypatch):
+    monkeypatch.setattr("raftfast.scenarios.strategy_code.earlier_hashes", None)
+    swept(Shy, 2)
+    assert swept(Shy, 3) == 2
+
+
+@pytest.mark.parametrize(("version", "is_named"), [("0.10.0", False), (raftfast.__version__, True)])
+def test_check_names_a_changed_source_only_if_it_can_tell(version, is_named):
+    code = raftfast.Scenario.of("paper", strategy=Shy).timeouts.code
+    assert _has_other_text(code, "Shy@0123456789ab+rules", version) == is_named
+    assert not _has_other_text(code, list(code.references)[1], "0.9.0")

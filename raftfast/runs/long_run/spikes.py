@@ -24,8 +24,8 @@ from ..engine_config import engine_config
 from ..worker import Worker
 from .stalls import MONTH_MS, steady
 
-_EVENTS = 6e6
-"""The budget, which takes the compiled engine a second or two."""
+_EVENTS = 4.5e6
+"""The budget, which takes the compiled engine about a second."""
 _SPENT_MIN = 0.95  # The rest of the budget is not worth another cluster.
 _SKIPPED_PER_EVENT = 128
 """This many events in skipped heartbeats cost about as much as one simulated event."""

@@ -1,0 +1,89 @@
+"""Compares what results files have recorded about their strategies in Python."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+
+from ...errors import InputError, Notice
+from ...scenarios.named_strategies import CODE_FILE
+from ...version import VERSION
+from ..specs.corrections import corrections_since
+from ..specs.spec import Spec
+from .meta_table import StoredCode
+from .store import Store
+
+NO_RECORD = StoredCode(hash="", earlier=[])
+
+
+def name_of(reference: str) -> str:
+    return reference.rpartition("@")[0]
+
+
+def changed_text(reference: str, path: str) -> InputError:
+    return _refusal(reference, path, "its text differs, or a number or a string that it names")
+
+
+def changed_sample(reference: str, path: str) -> InputError:
+    return _refusal(reference, path, "in a sample, the same trials give other results")
+
+
+def _refusal(reference: str, path: str, difference: str) -> InputError:
+    problem = f"which began with different code or values than {name_of(reference)} uses now"
+    remedy = "restore the strategy and its data, or start a new sweep with another results file"
+    return InputError(f"holds a different sweep, {problem} ({difference}); {remedy}", source=path)
+
+
+def has_current_sample(spec: Spec, record: StoredCode) -> bool:
+    """Return whether the record has a sample that no correction of the engine has outdated."""
+    return "sample" in record and not corrections_since(spec, record.get("release", VERSION))
+
+
+def common_records(stores: Sequence[Store]) -> tuple[dict[str, StoredCode], dict[str, str]]:
+    """Return the joined records of the files, and the oldest reference for each later one.
+
+    Raises InputError if two files have different strategies of one name.
+    """
+    joined: dict[str, StoredCode] = {}
+    renamed: dict[str, str] = {}
+    for store in sorted(stores, key=_age):
+        spec, records = store.spec(), store.meta.code()
+        used = sorted(filter(name_of, spec.strategies()))
+        for reference in used:
+            record = records.get(reference, NO_RECORD)
+            namesakes = [x for x in joined if name_of(x) == name_of(reference) and x not in used]
+            oldest = reference if reference in joined or not namesakes else namesakes[0]
+            before = joined.get(oldest, record)
+            if not _has_same_text((oldest, before), (reference, record), store.path):
+                raise changed_text(reference, store.path)
+            samples = [x["sample"] for x in (before, record) if has_current_sample(spec, x)]
+            if any(len(set(digests)) > 1 for digests in zip(*samples, strict=False)):
+                raise changed_sample(reference, store.path)
+            longer = max(before, record, key=lambda x: len(x.get("sample", ())))
+            joined[oldest] = record | before | longer | {"hash": before["hash"]}
+            renamed[reference] = oldest
+    return joined, {new: old for new, old in renamed.items() if new != old}
+
+
+def _age(store: Store) -> tuple[bool, bool]:
+    """Return a key that sorts the files of 0.9.0 first, and those of 0.10.0 second."""
+    records = store.meta.code().values()
+    return any("text" in record for record in records), bool(records)
+
+
+def _has_same_text(old: tuple[str, StoredCode], new: tuple[str, StoredCode], path: str) -> bool:
+    """Compare two references by the best hash that both have. If there is none, warn and accept."""
+    (old_reference, before), (reference, record) = old, new
+    if "text" in before and "text" in record:
+        return before["text"] == record["text"]
+    if before["hash"] and record["hash"]:
+        return before["hash"] == record["hash"]
+    if {old_reference, *before["earlier"][:1]} & {reference, *record["earlier"]}:
+        return True
+    # The hash of 0.9.0 is decisive only against a file of 0.9.0, as it was in that release.
+    has_common_hash = record["earlier"] and not before["hash"]
+    if has_common_hash or "text" not in record or CODE_FILE.fullmatch(name_of(reference)):
+        return False
+    problem = f"cannot tell whether an earlier release ran the same {name_of(reference)}"
+    warnings.warn(f"{path}: {problem}; merging the files by that name", Notice, stacklevel=5)
+    return True

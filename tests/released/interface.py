@@ -1,0 +1,88 @@
+"""The public names of a release, and a small pickle of each type of result that it can pickle.
+
+`record.py` stores both. The results need the files of `record.write_files` in the current folder.
+"""
+
+import base64
+import contextlib
+import dataclasses
+import dis
+import inspect
+import pickle
+import warnings
+
+import raftfast
+
+
+def parameters(function):
+    """The names of the parameters, or None if Python cannot tell them."""
+    try:
+        names = inspect.signature(function).parameters
+    except (TypeError, ValueError):
+        return None
+    return [name for name in names if name not in ("self", "cls") and not name.startswith("_")]
+
+
+def attributes(cls):
+    """The public attributes of a class, each with its parameters if it is a method."""
+    names = set(dir(cls))
+    for base in cls.__mro__:
+        names.update(vars(base).get("__annotations__", ()))
+        if inspect.isfunction(constructor := vars(base).get("__init__")):
+            steps = dis.get_instructions(constructor)
+            names.update(step.argval for step in steps if step.opname == "STORE_ATTR")
+    if dataclasses.is_dataclass(cls):
+        names.update(field.name for field in dataclasses.fields(cls))
+    found = {}
+    for name in sorted(names):
+        member = getattr(cls, name, None)
+        is_ours = getattr(member, "__module__", None) and inspect.isroutine(member)
+        is_inherited = any(hasattr(base, name) for base in (BaseException, tuple, dict, int))
+        if not name.startswith("_") and (is_ours or not is_inherited):
+            found[name] = parameters(member) if is_ours else None
+    return found
+
+
+def exported():
+    """The parameters of each exported name, and of each NAME.ATTRIBUTE. None is for no function."""
+    found = {}
+    for name in raftfast.__all__:
+        value = getattr(raftfast, name)
+        is_enum = isinstance(value, type) and hasattr(value, "__members__")
+        found[name] = parameters(value) if callable(value) and not is_enum else None
+        if isinstance(value, type):
+            found |= {f"{name}.{key}": names for key, names in attributes(value).items()}
+    return found
+
+
+def _results():
+    stalls = (1, (50, 400))
+    run = raftfast.run("paper", trials=20)
+    yield "run", run
+    yield "histograms", run.histograms()
+    yield "scenario", run.scenario
+    yield "trace", raftfast.trace("paper", 3)
+    yield "compare", raftfast.compare("before.toml", "after.toml", trials=20, stalls=stalls)
+    with raftfast.sweep("paper", vary={"heartbeat": [30, 50], "nodes": [3, 5]}, trials=20) as sweep:
+        yield "spec", sweep.spec
+        yield "importance", sweep.importance()
+        yield "recommendation", sweep.recommend()
+    for name in "first.json", "second.json":
+        yield "saved check", raftfast.check("strict.toml", save=name, trials=20)
+    yield "check", raftfast.check("strict.toml", against="first.json", trials=20)
+    yield "check of benchmarks", raftfast.check(measured="go/slow", against="go/old")
+    yield "history", raftfast.history("first.json", "second.json")
+    yield "history of benchmarks", raftfast.history("go/old", "go/slow")
+    yield "measure", raftfast.measure("stand-in.toml", trials=2)
+    yield "suite", raftfast.measure("stand-in.toml", trials=2, suite=True)
+    yield "rank", raftfast.rank("paper", ["uniform"], stalls=stalls, verify=False, trials=20)
+    yield "tune", raftfast.tune("etcd", stalls_per_day=1, stall_ms=(50, 400))
+
+
+def pickled_results():
+    pickles = {}
+    with warnings.catch_warnings(action="ignore"):
+        for name, result in _results():
+            with contextlib.suppress(TypeError, AttributeError, pickle.PicklingError):
+                pickles[name] = base64.b64encode(pickle.dumps(result)).decode()
+    return pickles

@@ -11,7 +11,7 @@ permissions:
 
 jobs:
   random:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 180
     env:
       RAFTFAST_REQUIRE_COMPILED: "1"

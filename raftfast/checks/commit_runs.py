@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from .._util.error_messages import Origin
+from ..comparisons.benchmark_origins import is_clean_commit
 from ..comparisons.benchmark_runs import MINIMUM, run_metrics
 from ..comparisons.election_files import joined_elections
 from ..comparisons.elections import CENSORED, is_known
@@ -15,9 +16,6 @@ from ..readers.method import Method
 from ..statistics.metric import Metric, full_metric
 from .benchmark_trends import best_points
 from .history import HistoryPoint, HistoryStep, Trend, Version
-
-_NO_COMMITS = ("", "unversioned", "unknown")
-"""Placeholders for a missing commit. pytest-benchmark writes the last two outside of git."""
 
 
 def mark_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Version]:
@@ -52,7 +50,7 @@ def _clean_commit(file: Version) -> str:
     if file.whole or len(commits) != 1 or any(method.is_folder for method in methods):
         return ""
     (commit,) = commits
-    return "" if commit in _NO_COMMITS or commit.endswith("+") else commit
+    return commit if is_clean_commit(commit) else ""
 
 
 def _are_reruns(file: Version, other: Version) -> bool:

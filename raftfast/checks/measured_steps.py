@@ -12,7 +12,7 @@ from .._util.array_types import Floats
 from ..comparisons.elections import Elections
 from ..statistics.means import SampleMoments
 from ..statistics.metric import Metric
-from ..statistics.steps import find_steps, fits_a_drift, with_noise
+from ..statistics.steps import find_steps, fits_a_drift, lasting_doublings, with_noise
 
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
 """The false-alarm probabilities allowed when searching measured elections for steps.
@@ -61,13 +61,14 @@ def shared_steps(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
     timed = [i for i, run in runs.items() if run.sample.seen]
     if not timed:
         return [], False
-    positions: list[int] = []
-    for fraction, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
-        values, variances, degrees_within = _log_means([runs[i] for i in timed], fraction)
+    body, whole = (_log_means([runs[i] for i in timed], fraction) for fraction in (_BODY, 1.0))
+    positions = doublings = lasting_doublings(whole.values, whole.variances)
+    for (values, variances, degrees_within), alpha in ((body, _ALPHA_BODY), (whole, _ALPHA_OTHERS)):
         noisy, degrees_between = with_noise(values, variances)
         degrees = min(degrees_between, degrees_within)
         positions = find_steps(values, noisy, _level(alpha, len(runs)), degrees, positions)
-    return [timed[i] for i in positions], fits_a_drift(values, variances, positions)
+    is_drift = not doublings and fits_a_drift(whole.values, whole.variances, positions)
+    return [timed[i] for i in positions], is_drift
 
 
 def metric_steps(metric: str, runs: Mapping[int, Elections], known_steps: list[int]) -> list[int]:

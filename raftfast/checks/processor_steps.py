@@ -13,6 +13,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
 
+from ..comparisons.benchmark_origins import is_clean_commit
 from ..comparisons.elections import Elections
 from ..statistics.benchmark_runs import FASTER, SAME, SLOWER, TOLERANCE, UNDECIDED
 from ..statistics.metric import Metric
@@ -84,7 +85,25 @@ def _combined(trend: Trend, parts: Sequence[Trend], sides: Sides) -> Trend:
     )
     if latest.course[0].version == trend.course[0].version:
         return combined
-    return _compare_on_last_processor(combined, latest)
+    start = latest.course[0].version
+    earlier = [switch for switch in _switches(trend, sides) if switch[1].version <= start]
+    if all(_is_measured_across(*switch, parts, sides) for switch in earlier):
+        return _compare_on_last_processor(combined, latest)
+    return _with_time_verdict(combined, UNDECIDED, math.nan)
+
+
+def _is_measured_across(
+    before: HistoryPoint, after: HistoryPoint, parts: Sequence[Trend], sides: Sides
+) -> bool:
+    """Return whether the code's share of a jump between two processors is known.
+
+    It is known if one commit ran on both, or if one processor ran versions on either side.
+    """
+    commits = sides[before.version].method.commits
+    if any(map(is_clean_commit, commits)) and commits == sides[after.version].method.commits:
+        return True
+    spans = [(part.course[0].version, part.course[-1].version) for part in parts]
+    return any(first <= before.version and after.version <= last for first, last in spans)
 
 
 def _credible_changes(part: Trend, whole: Trend) -> Iterator[_Change]:
@@ -151,9 +170,12 @@ def _compare_on_last_processor(trend: Trend, latest: Trend) -> Trend:
         verdict = SLOWER if last_ms > first_ms else FASTER
     elif earlier:
         verdict = UNDECIDED
-    if (
-        trend.verdict not in _TIME_VERDICTS
-    ):  # Failures, and new or removed benchmarks, stay as they are.
-        verdict = trend.verdict
     is_known = bool(earlier) or len(latest.course) > 1
-    return replace(trend, verdict=verdict, converted_first=first_ms if is_known else math.nan)
+    return _with_time_verdict(trend, verdict, first_ms if is_known else math.nan)
+
+
+def _with_time_verdict(trend: Trend, verdict: str, first_ms: float) -> Trend:
+    # Failures, and new or removed benchmarks, keep their verdicts.
+    if trend.verdict not in _TIME_VERDICTS:
+        verdict = trend.verdict
+    return replace(trend, verdict=verdict, converted_first=first_ms)

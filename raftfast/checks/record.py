@@ -106,7 +106,9 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def timeouts_ms(self) -> tuple[float, float]:
         """The shortest and the longest election timeout."""
-        low_ms, high_ms = self.scenario.get("timeouts.election_ms", Timeouts().election_ms)
+        range_ms = self.scenario.get("timeouts.election_ms", Timeouts().election_ms)
+        is_fixed = isinstance(range_ms, int | float)
+        low_ms, high_ms = (range_ms, range_ms) if is_fixed else range_ms
         scale = self.scenario.get("timeouts.scale") or 1
         return low_ms * scale, high_ms * scale
 

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import os
-from contextlib import suppress
+from typing import TYPE_CHECKING
 
 import click
 
 from .._util.command_lines import quoted
 from .._util.files import whole_file
 from .._util.printable import as_argument
-from .._util.toml import file_text, inline, pairs
+from .._util.toml import file_text, inline
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
@@ -19,6 +20,9 @@ from ..scenarios.source import is_preset_name
 from .messages import print_advice
 from .option_types import OUTPUT
 from .scenario_options import ScenarioSource, keys_option
+
+if TYPE_CHECKING:
+    from ..scenarios.scenario import Scenario
 
 _SWEEP = "sweep.toml"
 _CHECK = "raftfast.toml"
@@ -34,13 +38,15 @@ _COMMON_KEYS = (
     "timeouts.heartbeat_ms",
     "protocol.pre_vote",
 )
-_THRESHOLDS = """\
-# `raftfast init --check example.toml` writes a longer example, which explains all thresholds.
-
-[thresholds]                # relative to the baseline; "<= 5s" would be an absolute threshold
-mean = "<= +5%"
-p99 = "<= +10%"\
-"""
+_CHECK_INTRODUCTION = (
+    "# `raftfast init --check example.toml` writes a longer example, which explains all thresholds."
+)
+_SLOWER_COMMENT = "# Guards against slower elections, which a longer timeout causes."
+_PAUSE_COMMENT = "# Guards against needless elections, which a shorter timeout causes."
+_SLOWER_THRESHOLDS = {"mean": "<= +5%", "p99": "<= +10%"}
+_PAUSE_THRESHOLDS = {"leader_changes.mean": "<= +10%"}
+_PAUSE_TRIAL_TIMEOUTS = 10
+"""The length of a trial with a pause, in longest election timeouts."""
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
@@ -56,7 +62,11 @@ p99 = "<= +10%"\
     help=f"Write {_WORKFLOW} instead, which runs the check on every pull request.",
 )
 @click.option("--measure", is_flag=True, help=f"Write {_SYSTEM} for `raftfast measure` instead.")
-@click.option("--force", is_flag=True, help="Overwrite an existing file.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Overwrite an existing file, but a scenario only with -o.",
+)
 def command(
     path: str | None,
     out: str | None,
@@ -80,8 +90,7 @@ def command(
     _reject_conflicts(check, workflow, measure, has_keys=bool(overrides))
     base = ScenarioSource(overrides=overrides) if overrides else None
     takes_scenario = not (workflow or measure)
-    has_options = bool(out or overrides)
-    if takes_scenario and _is_base_scenario(path, has_options, is_check=check and not force):
+    if takes_scenario and _is_base_scenario(path, bool(out or overrides), is_check=check):
         base = ScenarioSource(path, overrides=overrides)
         path = None
     path = _file_name(path, out, is_check=check)
@@ -92,10 +101,11 @@ def command(
         os.makedirs(os.path.dirname(path), exist_ok=True)
     elif path is None:
         path = _default_name(check, measure, base)
+    if out is None and _is_scenario_file(path):
+        remedy = f"choose another name with -o, or add -o {quoted(path)} --force"
+        raise InputError(f"is a scenario file that already exists; {remedy}", source=path)
     if os.path.exists(path) and not force:
-        remedy = "use --force to overwrite it with the example, or give a new name"
-        if base:  # With --force alone, `init --check FILE` would overwrite the scenario file.
-            remedy = f"choose another name with -o, or add -o {quoted(path)} --force"
+        remedy = "use --force to overwrite it, or give a new name"
         raise InputError(f"already exists; {remedy}", source=path)
     argument = quoted(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]
@@ -153,10 +163,20 @@ def _is_base_scenario(word: str | None, has_options: bool, is_check: bool) -> bo
         return False
     if has_options:
         return is_preset_name(word) or os.path.isfile(word)
-    if is_check and os.path.isfile(word):
-        with suppress(InputError):
-            return bool(ScenarioSource(word).load(warns=False))
-    return False
+    return is_check and _is_scenario_file(word)
+
+
+def _is_scenario_file(path: str) -> bool:
+    from ..scenarios.layers import read_toml
+
+    if not os.path.isfile(path):
+        return False
+    try:
+        tables = read_toml(path)
+        # A file that names a preset is the user's scenario, even if it has a mistake.
+        return "preset" in tables or bool(tables and ScenarioSource(path).load(warns=False))
+    except InputError:
+        return False
 
 
 def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | None:
@@ -177,18 +197,45 @@ def _scenario_file(base: ScenarioSource, path: str) -> str:
     values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    return file_text([_scenario_lines(base, path), [advice, *lines]])
+    return file_text([_lines(_scenario_keys(base, path)), [advice, *lines]])
 
 
 def _check_file(base: ScenarioSource, path: str) -> str:
-    base.load()
+    """Return a check that guards against both longer and shorter election timeouts."""
     name = preset.label(base.path or "default")
-    scenario_table = ["[[scenario]]", *pairs({"name": name}), *_scenario_lines(base, path)]
-    return file_text([[_THRESHOLDS], scenario_table])
+    keys = _scenario_keys(base, path)
+    pause_keys = keys | _pause_keys(base.load())
+    slower = _check_table(name, keys, _SLOWER_THRESHOLDS)
+    paused = _check_table(f"{name}, leader pause", pause_keys, _PAUSE_THRESHOLDS)
+    return file_text([[_CHECK_INTRODUCTION], [_SLOWER_COMMENT, *slower], [_PAUSE_COMMENT, *paused]])
 
 
-def _scenario_lines(base: ScenarioSource, path: str) -> list[str]:
-    """Return the lines that describe a scenario in the file `path`."""
+def _pause_keys(scenario: Scenario) -> dict[str, object]:
+    """Return the keys that pause the leader once, for up to twice the shortest timeout."""
+    shortest_ms, longest_ms = map(math.ceil, scenario.timeouts.scaled_ms)
+    length = {"uniform": [0, 2 * shortest_ms]}
+    pause = {
+        "do": "pause",
+        "who": "leader",
+        "at_ms": [longest_ms, 2 * longest_ms],
+        "for_ms": length,
+    }
+    duration_ms = _PAUSE_TRIAL_TIMEOUTS * longest_ms
+    keys = {"scenario.kind": "steady", "scenario.event": [pause], "stop.duration_ms": duration_ms}
+    overruled = {"stop.on": "duration", "stop.limit_ms": duration_ms}
+    return keys | {key: value for key, value in overruled.items() if scenario.is_given(key)}
+
+
+def _check_table(name: str, keys: dict[str, object], thresholds: dict[str, str]) -> list[str]:
+    return ["[[scenario]]", *_lines({"name": name, **keys, "thresholds": thresholds})]
+
+
+def _lines(keys: dict[str, object]) -> list[str]:
+    return [f"{key} = {inline(value)}" for key, value in keys.items()]
+
+
+def _scenario_keys(base: ScenarioSource, path: str) -> dict[str, object]:
+    """Return the keys that describe a scenario in the file `path`."""
     from ..scenarios.layers import from_overrides
     from ..scenarios.resolve import with_absolute_paths, with_relative_paths
 
@@ -201,5 +248,4 @@ def _scenario_lines(base: ScenarioSource, path: str) -> list[str]:
     for layer in from_overrides(base.overrides):
         for key, value in layer.values.items():
             keys[key] = with_absolute_paths(key, value, layer.folder)
-    keys = with_relative_paths(keys, os.path.dirname(path))
-    return [f"{key} = {inline(value)}" for key, value in keys.items()]
+    return with_relative_paths(keys, os.path.dirname(path))

@@ -34,6 +34,13 @@ def _disagreement(
     return f"{len(values)} {noun} ({listed(names)})"
 
 
+def is_clean_commit(commit: str) -> bool:
+    """Return whether a file's commit identifies the code that ran."""
+    # pytest-benchmark writes the last two outside of git.
+    is_missing = commit in ("", "unversioned", "unknown")
+    return not is_missing and not commit.endswith("+")
+
+
 def short_commit(commit: str) -> str:
     start = commit.removesuffix("+")[:_ID_SHOWN]
     return f"{start} with changes" if commit.endswith("+") else start

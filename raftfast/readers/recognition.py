@@ -11,6 +11,7 @@ from .._util.error_messages import Origin
 from ..errors import InputError
 from . import benchmarks
 from .benchmark_output import Output
+from .go_benchmarks import read_go_events
 from .json_tables import decode, json_tables
 from .tables import TextTable, split_table
 from .text_files import TextFile, load, locate
@@ -55,6 +56,8 @@ def read_contents(
     if is_workbook(file):
         return sheets(file)
     file = load(file)
+    if events := read_go_events(file):
+        return events
     if decoded := decode(file):
         document, cut_off = decoded
         _reject_report(file, document if isinstance(document, dict) else ())

@@ -52,6 +52,8 @@ class Difference:
         ratio_ci95: The confidence interval of the ratio, at the same level.
         testable: False if no trial differs, in which case no test could have found a difference.
         at_least: The lower bounds of `reference` and `value`, where censoring leaves them unknown.
+        is_separated: Whether a high percentile is compared, and most values of one sample exceed
+            all values of the other.
     """
 
     reference: float | None
@@ -63,6 +65,7 @@ class Difference:
     ratio_ci95: Ends = UNKNOWN
     testable: bool = True
     at_least: Ends = UNKNOWN
+    is_separated: bool = False
 
     def scaled(self, factor: float, offset: float) -> Difference:
         """Return the difference after mapping both values to `factor * x + offset`.

@@ -52,6 +52,7 @@ _DISCORDANT = 0.2
 discordant pairs does not prove that the samples always agree."""
 
 _CORRELATION_MAX = 1 - 1e-12
+_HIGH_SHARE = 0.9
 
 
 @with_defaults
@@ -137,7 +138,16 @@ def quantile_difference(
         low, high = _middle(lows_of_ratio, highs_of_ratio, alpha)
         ratios = low or None, high
     interval = UNKNOWN if is_open else _middle(lows, highs, alpha)
-    return replace(untested, ci95=interval, p=p, ratio_ci95=ratios, testable=True)
+    is_separated = share >= _HIGH_SHARE and _are_separated(reference, other)
+    return replace(
+        untested, ci95=interval, p=p, ratio_ci95=ratios, testable=True, is_separated=is_separated
+    )
+
+
+def _are_separated(first: Sample, second: Sample) -> bool:
+    """Return whether the median of one sample exceeds the maximum of the other."""
+    pairs = (first, second), (second, first)
+    return any(high.ascending[high.size // 2] > low.ascending[-1] for high, low in pairs)
 
 
 def chance_within(

@@ -20,6 +20,28 @@ _RUNS_MIN = 6
 _OUTLYING = 5.0
 """If consecutive runs differ by more than this multiple of the median difference, the change is
 treated as a possible step rather than as noise."""
+_DOUBLING = math.log(1.8)
+"""The logarithm of a doubling, less a margin for the noise in either level."""
+_LEVEL_RUNS = 3
+_DOUBLING_SCORE = 4.0
+"""A doubling must exceed this many standard errors of the two runs that it separates."""
+
+
+def lasting_doublings(logarithms: Floats, variances: Floats) -> list[int]:
+    """Return the index of the first run after each doubling or halving that lasts.
+
+    In a short series with many real changes, `with_noise` takes those changes for noise. This test
+    looks only at the nearest runs, so that a distant change cannot hide a step.
+    """
+    places = []
+    for place in range(1, logarithms.size - 1):
+        before = logarithms[max(0, place - _LEVEL_RUNS) : place]
+        after = logarithms[place : place + _LEVEL_RUNS]
+        gap = max(after.min() - before.max(), before.min() - after.max())
+        error = math.sqrt(variances[place - 1] + variances[place])
+        if gap > max(_DOUBLING, _DOUBLING_SCORE * error):
+            places.append(place)
+    return places
 
 
 def with_noise(values: Floats, variances: Floats) -> tuple[Floats, float]:

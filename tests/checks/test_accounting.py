@@ -199,6 +199,26 @@ def test_a_failed_package_is_a_breach_that_blames_no_benchmark(failure, column):
     assert [breach.title for breach in verdict.breaches] == ["package kv/raft"]
 
 
+def as_events(text):
+    """Return the output of `go test -json` before 1.24, where a failed build stays plain text."""
+    lines = text.splitlines(keepends=True)
+    events = [json.dumps({"Action": "output", "Output": line}) + "\n" for line in lines]
+    return "".join(
+        line if "[build failed]" in line else event
+        for line, event in zip(lines, events, strict=True)
+    )
+
+
+@pytest.mark.parametrize("failure", [*FAILURES.values(), f"{STORE}FAIL\tkv/raft [build failed]\n"])
+@pytest.mark.parametrize("form", [str, as_events])
+@pytest.mark.parametrize("tab_size", [1, 4, 8])
+def test_a_failed_package_is_a_breach_without_tabs_and_in_json(failure, form, tab_size):
+    folder("old", HEALTHY.expandtabs(tab_size))
+    folder("new", form(failure.expandtabs(tab_size)))
+    verdict = check(measured="new", against="old", allow_missing=True)
+    assert [breach.title for breach in verdict.breaches] == ["package kv/raft"]
+
+
 def test_every_report_names_a_failed_package():
     folder("old", HEALTHY)
     folder("new", FAILURES["panic"])

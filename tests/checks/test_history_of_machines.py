@@ -25,13 +25,13 @@ def raftfast(*words):
     return command(*words, cwd=Path())
 
 
-def go_history(processors, factors, rounds=6, seed=0):
+def go_history(processors, factors, rounds=6, seed=0, noise=0.02):
     """Write a file for each processor. `factors` has each benchmark's cost in each version."""
     rng = random.Random(seed)
     for version, processor in enumerate(processors):
         lines = [f"cpu: {processor}"]
         for name, costs in factors.items():
-            level_ns = 1000 * SPEEDS[processor] * costs[version] * rng.lognormvariate(0, 0.02)
+            level_ns = 1000 * SPEEDS[processor] * costs[version] * rng.lognormvariate(0, noise)
             times_ns = (level_ns * rng.lognormvariate(0, 0.01) for _ in range(rounds))
             lines += (f"Benchmark{name}-2 \t1000\t{time_ns:.1f} ns/op" for time_ns in times_ns)
         Path(f"v{version}.txt").write_text("\n".join(lines), "utf-8")
@@ -61,9 +61,54 @@ def test_only_a_change_on_one_processor_is_a_step(processors, at, steps, changes
     trend = main_trend(go_history(processors, {"Read": doubling(at, 9)}))
     assert [step.version for step in trend.steps] == steps
     assert [change.version for change in trend.processor_changes] == changes
-    assert trend.verdict == "slower" or not steps
+    if processors.endswith("A"):
+        assert trend.verdict == "slower" or not steps
+    else:
+        assert (trend.verdict, trend.is_comparable) == ("undecided", False)
     first = trend.converted_first or trend.points[0].value
     assert math.isnan(first) or trend.points[-1].value / first == pytest.approx(1 + len(steps), 0.1)
+
+
+def test_a_history_without_a_link_between_its_processors_says_so():
+    text = raftfast("history", *go_history("AAAAAABBB", {"Read": doubling(3, 9)})).stdout
+    assert "no version ran on both, so the result is undecided" in " ".join(text.split())
+    assert "On a single processor, BenchmarkRead changed." in " ".join(text.split())
+    assert re.search(r"benchmark +last +verdict", text)
+
+
+def test_processors_that_take_turns_allow_a_verdict():
+    assert main_trend(go_history("AABABABAB", {"Read": doubling(5, 9)})).verdict == "slower"
+
+
+@pytest.mark.parametrize("later", [[5.7, 7.3, 5, 6, 10, 5.7, 4.3], [2, 2, 9, 1, 5, 14, 3]])
+@pytest.mark.parametrize("power", [1, -1])
+def test_later_changes_do_not_hide_a_lasting_doubling(later, power):
+    costs = [cost**power for cost in [1, 2, *later]]
+    trend = main_trend(go_history("A" * 9, {"Read": costs}))
+    assert trend.steps[0].version == 1
+
+
+def test_the_headline_names_the_benchmark_that_slowed_down_most():
+    costs = {"Less": [1, 2], "Most": [1, 5], "Faster": [9, 1]}
+    text = raftfast("history", *go_history("AA", costs)).stdout
+    assert "BenchmarkMost slowed down most." in " ".join(text.split())
+
+
+@pytest.mark.slow
+def test_most_steps_are_found_at_their_version_and_unchanged_code_has_few():
+    planted = found = false_alarms = 0
+    for seed in range(100):
+        rng = random.Random(seed)
+        places = rng.sample(range(1, 20), rng.randint(3, 5))
+        factors = {place: rng.uniform(1.5, 3) ** rng.choice([1, -1]) for place in places}
+        stepped = [math.prod(factors[at] for at in places if at <= i) for i in range(20)]
+        costs = {"Same": [1] * 20, "Stepped": stepped}
+        paths = go_history("A" * 20, costs, seed=seed, noise=0.03)
+        same, changed = history(*paths, metrics="mean").trends
+        planted += len(places)
+        found += sum(step.version in places for step in changed.steps)
+        false_alarms += bool(same.steps)
+    assert found >= 0.9 * planted and false_alarms <= 5
 
 
 def test_every_format_marks_a_change_of_the_processor():

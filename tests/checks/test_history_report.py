@@ -41,6 +41,10 @@ def report(*trends):
         ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
         ([trend([200, 300]), trend([50, 20], "messages.mean")], "p50 of lan rose by 50"),
+        (
+            [trend([200, 200, 220]), trend([50, 70, 99], "messages.mean", has_steps=False)],
+            "messages.mean of lan rose by 98",
+        ),
         ([trend([200, 150]), trend([50, 20], "messages.mean")], "messages.mean of lan fell by 60"),
     ],
 )

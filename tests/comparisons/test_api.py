@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import threading
 
@@ -365,3 +366,23 @@ def test_a_run_beside_measured_times_keeps_its_censored_trials_and_the_options()
     assert (found.reference, found.band) == ("run", 0.3)
     assert found.sides[0].censored == result.censored > 0
     assert by_metric(found.pairs[0])["election_ms.over_170"].value == 0.5
+
+
+@pytest.mark.parametrize(
+    ("timeouts", "verdict"), [([1000, 10_000], "higher"), ([10_000, 1000], "lower")]
+)
+def test_a_tenfold_p99_is_decided_with_few_trials(timeouts, verdict):
+    sides = [raftfast.Scenario.of("etcd", election_timeout=timeout) for timeout in timeouts]
+    (pair,) = raftfast.compare(*sides, n=500).pairs
+    (row,) = (row for row in pair.rows if row.metric == "election_ms.p99")
+    assert (row.verdict, row.needs_more_trials) == (verdict, False)
+
+
+def test_an_undecided_row_shows_no_interval_that_excludes_zero():
+    sides = [raftfast.Scenario.of("etcd", election_timeout=timeout) for timeout in (1000, 1300)]
+    result = raftfast.compare(*sides, n=500)
+    (row,) = (row for row in result.pairs[0].rows if row.metric == "election_ms.p99")
+    assert row.ci95[0] > 0
+    assert (row.verdict, row.needs_more_trials) == ("undecided", True)
+    assert row.shown_ci95[0] is row.shown_ratio_ci95[0] is None
+    assert re.search(r"p99 .* \? to [\d.]+ +needs more trials", str(result))

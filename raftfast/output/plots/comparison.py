@@ -54,7 +54,7 @@ def draw_differences(
     factor = 100.0 if is_rate(metric) else 1.0
     scaled = []
     for row in rows:
-        amounts = (row.difference, *row.ci95) if row else ()
+        amounts = (row.difference, *row.shown_ci95) if row else ()
         scaled.append([None if amount is None else factor * amount for amount in amounts])
     extent = [0.0]
     for difference in scaled:

@@ -130,11 +130,10 @@ def _processor_notes(
     ]
     if ranges:
         yield f"The processor changed near some steps, so they may lie elsewhere: {listed(ranges)}."
-    if any(trend.converted_first is not None for trend in trends):
-        yield (
-            "If the first and the last version ran on different processors, the first time is "
-            "converted to the last processor, or left out if that is impossible."
-        )
+    if any(trend.is_comparable and trend.converted_first is not None for trend in trends):
+        yield "The first time is converted to the processor on which the last version ran."
+    if not all(trend.is_comparable for trend in trends):
+        yield "To compare the first version with the last, run both on one processor."
 
 
 def _method_notes(
@@ -200,7 +199,7 @@ def _row(trend: Trend, versions: Sequence[Version], *, is_labelled: bool) -> Ben
     has_last = all(version.is_rerun for version in versions[last.version + 1 :])
     first_ms = None if has_last and first is last else first.value
     if trend.converted_first is not None:
-        first_ms = None if math.isnan(trend.converted_first) else trend.converted_first
+        first_ms = trend.converted_first if trend.is_comparable else None
     last_ms = last.value if has_last else None
     return BenchmarkRow(name, first_ms, last_ms, trend.verdict, steps)
 
@@ -211,9 +210,13 @@ def trends_headline(trends: Sequence[Trend]) -> str:
         names[trend.verdict][trend.title] = None
     compared = {trend.name for trend in trends if trend.verdict not in (NEW, REMOVED)}
     parts = [f"{phrase} in {len(names[key])}" for key, phrase in _PHRASES.items() if names[key]]
+    incomparable = {trend.title for trend in trends if not trend.is_comparable}
     if parts:
         total = counted(len(compared), "benchmark")
         headline = f"Compared with the first version, the last version {joined(parts)} of {total}."
+        headline += _worst_slowdown(trends) if len(names[SLOWER]) > 1 else ""
+    elif incomparable:
+        headline = "The processor changed and no version ran on both, so the result is undecided."
     elif compared:
         which = "No shared benchmark" if names[REMOVED] else "No benchmark"
         headline = f"{which} clearly differs between the first and the last version."
@@ -221,8 +224,21 @@ def trends_headline(trends: Sequence[Trend]) -> str:
         headline = "The last version shares no benchmark with an earlier version."
     changed = {trend.title for trend in trends if trend.has_changed}
     stepped = dict.fromkeys(trend.title for trend in trends if trend.steps)
-    if reverted := [title for title in stepped if title not in changed | names[REMOVED].keys()]:
+    unexplained = [title for title in stepped if title not in changed | names[REMOVED].keys()]
+    if reverted := [title for title in unexplained if title not in incomparable]:
         headline += f" In between, {few_names(reverted)} changed for a while."
+    if on_one_processor := [title for title in unexplained if title in incomparable]:
+        headline += f" On a single processor, {few_names(on_one_processor)} changed."
     if names[REMOVED]:
         headline += f" The last version lacks {few_names(list(names[REMOVED]))}."
     return headline
+
+
+def _worst_slowdown(trends: Sequence[Trend]) -> str:
+    def factor(trend: Trend) -> float:
+        first, last = trend.first_and_last
+        first_ms = trend.converted_first or first.value
+        return last.value / first_ms if first_ms else math.inf
+
+    worst = max((trend for trend in trends if trend.verdict == SLOWER), key=factor)
+    return f" {few_names([worst.title])} slowed down most."

@@ -15,7 +15,7 @@ from ...comparisons.metrics import (
     unrestricted_name,
 )
 from ...comparisons.result import PairwiseResult, by_metric
-from ...comparisons.verdicts import excludes_zero, percent
+from ...comparisons.verdicts import percent
 from ...comparisons.winner import side_costs
 from ...runs.long_run.expectation import FAILOVERS
 from ...statistics.differences import ALPHA
@@ -88,7 +88,7 @@ def difference(row: Comparison) -> str:
     if row.ci95 == (0.0, 0.0):
         return "0"
     factor = 100.0 if is_rate(row.metric) else 1.0
-    interval = [None if end is None else factor * end for end in row.ci95]
+    interval = [None if end is None else factor * end for end in row.shown_ci95]
     cells = numbers(interval, decimals([interval], digits=2, least=0), _CELL)
     return " to ".join(
         "?" if end is None else cell for end, cell in zip(interval, cells, strict=True)
@@ -117,23 +117,7 @@ def verdict_cell(row: Comparison, width: int | None) -> str:
         return Strong(row.words)
     if not width:
         return row.words
-    is_unconfirmed = row.verdict == "undecided" and excludes_zero(row.ci95)
-    if is_unconfirmed or _has_too_few_trials(row):
-        return "needs more trials"
-    return row.verdict
-
-
-def _has_too_few_trials(row: Comparison) -> bool:
-    """Return whether a row is undecided because its interval needs more trials to be closed."""
-    if row.verdict != "undecided" or None not in row.ci95:
-        return False
-    statistic = Metric.of(row.metric).statistic
-    if statistic == "max":
-        return False  # A maximum never has an interval.
-    if statistic == "hazard_ratio" and row.p == 1:
-        return False  # No trial ended before the time limit.
-    is_censored = row.reference_at_least is not None or row.value_at_least is not None
-    return not is_censored
+    return "needs more trials" if row.needs_more_trials else row.verdict
 
 
 def short_metric_name(name: str) -> str:

@@ -1,0 +1,85 @@
+"""`init` spares scenario files, and its check guards against longer and shorter timeouts."""
+
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast.cli import main
+from raftfast.scenarios import preset
+
+pytestmark = [
+    pytest.mark.usefixtures("in_tmp_path", "untimed_checks"),
+    pytest.mark.filterwarnings("ignore::raftfast.Notice"),
+]
+
+CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
+
+
+@pytest.mark.parametrize("text", [CLUSTER, "[cluster]\nnodes = 3\n", f"{CLUSTER}nodez = 3\n"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "cluster.toml",
+        "cluster.toml --check",
+        "cluster.toml --measure",
+        "cluster.toml --workflow",
+        "cluster.toml -p nodes=5",
+        "cluster.toml --check -o cluster.toml",
+        "consul -p nodes=5",
+    ],
+)
+def test_force_alone_never_replaces_a_scenario_file(line, text):
+    Path("cluster.toml").write_text(text, "utf-8")
+    main(["init", *line.split(), "--force"])
+    assert Path("cluster.toml").read_text("utf-8") == text
+
+
+def test_a_scenario_file_is_replaced_if_the_output_option_names_it():
+    Path("cluster.toml").write_text(CLUSTER, "utf-8")
+    assert main(["init", "consul", "-o", "cluster.toml", "--force"]) == 0
+    assert raftfast.Scenario.load("cluster.toml").name == "consul"
+
+
+@pytest.mark.parametrize("option", [[], ["--check"], ["--measure"], ["--workflow"]])
+def test_force_replaces_an_empty_file_and_each_example(option):
+    Path("a.toml").touch()
+    forced = ["init", "a.toml", *option, "--force"]
+    assert [main(forced), main(forced), main(forced[:-1])] == [0, 0, 2]
+    assert [path.name for path in Path().iterdir()] == ["a.toml"]
+
+
+def test_force_replaces_the_check_of_a_scenario():
+    Path("cluster.toml").write_text(CLUSTER, "utf-8")
+    words = ["init", "--check", "cluster.toml"]
+    assert [main(words), main(words), main([*words, "--force"])] == [0, 2, 0]
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        'stop.on = "committed"',
+        'stop.on = "stable"\nstop.limit_ms = 9000\nstop.stable_ms = 900',
+        'scenario.kind = "steady"\nscenario.event = [{ do = "crash", who = "leader", at_ms = 9 }]',
+    ],
+)
+def test_the_pause_replaces_the_fault_and_the_end_of_a_scenario(keys, capsys):
+    Path("cluster.toml").write_text(CLUSTER + keys, "utf-8")
+    assert main(["init", "--check", "cluster.toml"]) == 0
+    assert main(["check", "--save", "b.json", "-n", "300", "-j", "1"]) == 0
+    assert "warning" not in capsys.readouterr().err
+    verdict = raftfast.check(against="b.json", trials=300, allow_changed=True, election_timeout=750)
+    assert "leader_changes.mean" in [breach.metric for breach in verdict.breaches]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", preset.names())
+def test_the_check_of_a_preset_fails_with_half_and_with_twice_the_timeout(name):
+    assert main(["init", "--check", name, "-o", "raftfast.toml"]) == 0
+    assert main(["check", "--save", "b.json", "-n1000", "-j1"]) == 0
+    check = ["check", "--against", "b.json", "--allow-changed", "-n1000", "-j1"]
+    half, same, twice = (main([*check, "-p", f"timeouts.scale={scale}"]) for scale in (0.5, 1, 2))
+    timeouts = raftfast.Scenario.of(name).timeouts
+    # No leader can last if the timeout is not above the heartbeat interval, so that is an error.
+    is_half_valid = timeouts.election_ms[0] / 2 > timeouts.heartbeat_ms
+    assert (half, same, twice) == (3 if is_half_valid else 2, 0, 3)

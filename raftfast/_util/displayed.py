@@ -122,18 +122,23 @@ class Displayed:
         """
         pandas = extras.load("pandas")
         frame: pd.DataFrame = self._frame(pandas)
-        for name, column in list(frame.items()):
-            if column.dtype == object and column.notna().any():
-                frame[name] = column.map(_hashable)
         if "under" in frame:  # Users call the key of a built-in scenario "scenario".
             frame["scenario"] = frame["under"]
-        if drop_constant and len(frame) > 1:
-            frame = frame.loc[:, frame.nunique(dropna=False) > 1]
-        return frame
+        return tidy_frame(frame, drop_constant)
 
     def _frame(self, pandas: Any) -> Any:
         result: Any = self
         return pandas.DataFrame(result.rows())
+
+
+def tidy_frame(frame: pd.DataFrame, drop_constant: bool) -> pd.DataFrame:
+    """Make the values of a data frame hashable, and optionally drop its constant columns."""
+    for name, column in list(frame.items()):
+        if column.dtype == object and column.notna().any():
+            frame[name] = column.map(_hashable)
+    if drop_constant and len(frame) > 1:
+        frame = frame.loc[:, frame.nunique(dropna=False) > 1]
+    return frame
 
 
 def _hashable(value: object) -> object:

@@ -52,14 +52,11 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     """Show how each metric with a threshold changed over time, and where step changes occurred.
 
     If you give one baseline (by default baseline.json) or file of measured times, all its versions
-    are read from git. If you give several, they are read in the order in which you list them.
-    If the shell has sorted numbered files as text, they are reordered (run2 before run10).
+    are read from git. Several files are read in the order in which you list them. Each folder of
+    benchmark runs counts as one version, and so do consecutive runs of one commit.
 
-    Each folder of benchmark runs counts as one version, and so do consecutive runs of one commit.
-    pytest-benchmark's .benchmarks folder already holds a history, so you can pass it alone.
-
-    A step change is a lasting shift that is too large to be sampling error or noise between
-    runs.
+    A step change is a lasting shift that is too large to be sampling error or noise between runs.
+    See docs/reference/check-files.md for the details.
     """
     from ..checks.history_api import history
     from ..output.reports.history import HistoryReport

@@ -174,7 +174,7 @@ def _is_scenario_file(path: str) -> bool:
     try:
         tables = read_toml(path)
         # A file that names a preset is the user's scenario, even if it has a mistake.
-        return "preset" in tables or bool(tables and ScenarioSource(path).load(warns=False))
+        return "preset" in tables or bool(ScenarioSource(path).load(warns=False))
     except InputError:
         return False
 
@@ -248,4 +248,4 @@ def _scenario_keys(base: ScenarioSource, path: str) -> dict[str, object]:
     for layer in from_overrides(base.overrides):
         for key, value in layer.values.items():
             keys[key] = with_absolute_paths(key, value, layer.folder)
-    return with_relative_paths(keys, os.path.dirname(path))
+    return dict(with_relative_paths(keys, os.path.dirname(path)))

@@ -67,7 +67,6 @@ def _loss(text: str) -> float:
         "raftfast measure etcd -p election-timeout=500 --stall-ms 200..2000",
         "raftfast init --measure",
         "raftfast measure system.toml -L binary=./old,./new --suite --check",
-        "raftfast measure etcd -L pre-vote=true,false --fault rejoin -n 12",
     ),
 )
 @click.argument("systems", nargs=-1, required=True, metavar="SYSTEM ...")
@@ -105,7 +104,7 @@ def _loss(text: str) -> float:
     "--fault",
     metavar="FAULT",
     type=click.Choice(_FAULTS),
-    help="One of the faults above.  [default: kill]",
+    help=f"The fault: {', '.join(_FAULTS)}.  [default: kill]",
 )
 @click.option(
     "--who",
@@ -226,23 +225,8 @@ def command(
     commands in a system file run with your privileges, so use only files that you trust.
 
     Several systems, or the values of -L, are measured at the same time in separate clusters, and
-    are compared with the first. No server is left running, even if raftfast is killed.
-
-    \b
-    kill         kill the leader, and restart it later
-    freeze       suspend the leader, and restart it later
-    pause        suspend the leader, and resume it later
-    start        start all servers with empty folders
-    restart      restart a follower (the latency applies only to its links)
-    overlap      kill the next leader before the previous one is back
-    restart-all  restart all servers with their data
-    isolate      cut off the leader
-    outage       cut all links, and time the election after the repair
-    cut          cut the link between the leader and a follower
-    rejoin       cut off a follower, and let it return
-
-    For restart, cut, rejoin and --who follower, the result is whether the leader changed. Latency,
-    loss and cut links need Linux with user namespaces, but no root.
+    are compared with the first. No server is left running, even if raftfast is killed. See
+    docs/reference/measure.md for the faults.
     """
     from ..harness.api import MeasurementInterrupted, measure
     from ..harness.verdicts import SuiteResult

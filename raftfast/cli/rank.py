@@ -53,9 +53,6 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
         "raftfast rank paper",
         "raftfast rank etcd --suite --plot rank.svg",
         "raftfast rank etcd --stalls 1/day --stall-ms 200..2000 --save best.toml",
-        "raftfast rank paper --suite --strategy rotating-followers \\",
-        "    --strategy 'mine=low_ms + step*server + jitter*u' \\",
-        "    -P step=5..50 -P jitter=1..20",
         "raftfast rank paper -L nodes=3,5 -L latency=1,20",
     ),
 )

@@ -133,7 +133,8 @@ def _selection(name: str) -> str:
 
 
 def _named_details(strategy: NamedStrategy) -> list[tuple[str, str]]:
-    return [("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
+    flaw = [("Known flaw", strategy.flaw)] if strategy.flaw else []
+    return [*flaw, ("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
 
 
 def _sections(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:

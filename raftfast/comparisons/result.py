@@ -11,6 +11,7 @@ from .._util.arguments import is_command
 from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from .._util.error_messages import missing_item
+from .._util.pace import Pace
 from .._util.wording import joined
 from ..errors import InputError
 from ..scenarios.preset import full_name
@@ -169,6 +170,7 @@ class Compared(Displayed):
     unmatched_times: Mapping[str, Mapping[str, Any]] | None = field(default=None, compare=False)
     varied: tuple[str, ...] = field(default=(), compare=False)
     labels: Mapping[str, str] | None = field(default=None, compare=False)
+    _pace: Pace | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         """Return one line with the main difference between the best side and the reference."""

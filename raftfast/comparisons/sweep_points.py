@@ -26,6 +26,7 @@ from .._util.toml import inline
 from ..errors import InputError
 from ..runs.meaning import inapplicability, warn_of_inapplicable_metrics
 from ..scenarios.layers import parse_value
+from ..scenarios.notation import as_typed
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import resolve_key
 from ..statistics.columns import run_digest
@@ -176,7 +177,13 @@ def compare_points(
     )
     if len(comparable) <= GROUPS_MAX:
         compared = replace(compared, pairs=tuple(_with_ties(result, compared, comparable)))
-    return replace(compared, by=by, skipped=len(groups) - len(comparable), only_shown=is_reduced)
+    return replace(
+        compared,
+        by=by,
+        skipped=len(groups) - len(comparable),
+        only_shown=is_reduced,
+        _pace=result._pace(),
+    )
 
 
 def _inapplicable(
@@ -210,6 +217,12 @@ def command_line_value(value: object) -> str:
     return value if isinstance(value, str) else inline(value)
 
 
+def value_label(key: str, name: str) -> str:
+    """Return how tables show the value of a key, given its `command_line_value`."""
+    is_composite = name.startswith(("[", "{"))
+    return as_typed(key, parse_value(name, key, "reference")) if is_composite else name
+
+
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:
     """Group the finished points that satisfy `where` by all keys except `by`, in sweep order."""
     by_key: dict[str, _PointGroup] = {}
@@ -232,6 +245,9 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
         raise InputError(f"no finished point has {by}", key="by")
     if reference is None:
         return values[0]
+    names_by_label = {value_label(by, name): name for name in values}
+    if isinstance(reference, str) and reference in names_by_label:
+        return names_by_label[reference]
     names_by_value = {canonical(parse_value(name, by, "reference")): name for name in values}
     wanted = reference
     if isinstance(reference, str):
@@ -239,7 +255,7 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
     if by == "preset":
         wanted = full_name(str(wanted))
     if canonical(wanted) not in names_by_value:
-        problem = f"not a value of {by}; it has {', '.join(values)}"
+        problem = f"not a value of {by}; it has {', '.join(names_by_label)}"
         raise Origin("reference").wrong(reference, problem)
     return names_by_value[canonical(wanted)]
 

@@ -29,7 +29,7 @@ from ..scenarios.source import Source
 from ..sweeps.specs.axes import Axis
 from ..sweeps.storage.database import is_database
 from .strategies import is_strategy, strategies_to_run
-from .sweep_points import command_line_value
+from .sweep_points import command_line_value, value_label
 
 _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
@@ -214,7 +214,9 @@ def _variant(
     scenario = _build_scenario(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
-    label: str = KeyLabel.of({short_name(key): text for key, text in texts.items()})
+    label: str = KeyLabel.of(
+        {short_name(key): value_label(key, text) for key, text in texts.items()}
+    )
     if list(texts) == ["strategy"]:
         name = label = _strategy_name(values["strategy"], base, scenario)
     return Variant(name, source, scenario, label, (*origin, *varied))
@@ -292,4 +294,9 @@ def full_reference(reference: str, names: Sequence[str]) -> str:
     single_key_names = [name for name in names if ", " not in name]
     # The added "=" lets a name without a key, such as that of a strategy, match too.
     matches = [name for name in single_key_names if f"={name}".endswith(ending)]
+    for name in single_key_names:
+        name_key, _, text = name.partition("=")
+        is_label = value_label(name_key, text) == value and full_key(key) in ("", name_key)
+        if is_label and name not in matches:
+            matches.append(name)
     return matches[0] if len(matches) == 1 else reference

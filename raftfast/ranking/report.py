@@ -30,9 +30,9 @@ from ..scenarios.named_strategies import all_strategies
 from ..scenarios.problems import as_sentence, find_problems
 from ..scenarios.scenario import Scenario
 from ..sweeps.export import as_text
-from .result import SHARES_STATE, Leaderboard, Standing
+from .result import SHARES_STATE, UNVERIFIED, Leaderboard, Standing
 from .saved_winner import winner_file
-from .verification import Verification
+from .verification import Verification, known_flaw
 
 _METRICS = {
     "failover_tail_ms": ("tail", "mean of the slowest 10 % of failovers"),
@@ -91,6 +91,8 @@ class LeaderboardReport(Report):
         from .plot import draw_leaderboard
 
         facts = "; ".join(self._about()) + ("; geometric means" if not self.is_single else "")
+        if not all(standing.verification for standing in self.ranked):
+            facts += f"; {UNVERIFIED} not verified under lasting faults"
         what = _METRICS[self.board.by][1]
         return draw_leaderboard(self.board, _REFERENCE, self._findings()[0], facts, what)
 
@@ -185,17 +187,21 @@ class LeaderboardReport(Report):
         return [as_sentence(text) for text in problem_texts(found)]
 
     def _verification(self) -> list[str]:
-        winners = [standing for standing in self.ranked if standing.place == 1]
-        unverified = [standing.strategy for standing in winners if not standing.verification]
-        if not winners:
-            return []
+        verified = [standing for standing in self.ranked if standing.verification]
+        unverified = [standing for standing in self.ranked if not standing.verification]
+        texts = []
+        if verified:
+            subject = "the winner" if len(verified) == 1 else "the winners"
+            confirmation = "A full simulation confirmed the result"
+            texts.append(f"{confirmation}, and {subject} passed the tests with lasting faults.")
         if unverified:
-            verb = "was" if len(unverified) == 1 else "were"
-            names = joined(unverified)
-            return [f"{names} {verb} not verified under cut links or in a full simulation."]
-        subject = "the winner" if len(winners) == 1 else "the winners"
-        confirmation = "A full simulation confirmed the result"
-        return [f"{confirmation}, and {subject} passed the tests with lasting faults."]
+            texts.append(
+                f'A strategy with "{UNVERIFIED}" was not verified under cut links or in a full '
+                "simulation, so a lasting fault may leave it without a leader."
+            )
+        for standing in unverified:
+            texts += filter(None, [known_flaw(self.board.scenario(standing.strategy))])
+        return texts
 
     def _audits(self) -> list[str]:
         texts = []
@@ -238,7 +244,7 @@ class LeaderboardReport(Report):
                 (fit,) = standing.fits.values()
                 low_ms, high_ms = self.board.timeouts_ms(standing.strategy)
                 scales = [number(fit.scale), f"{number(low_ms)} to {number(high_ms)}"]
-            label = f"{standing.place or '-':>2} {standing.strategy}"
+            label = f"{standing.place or '-':>2} {standing._marked_name}"
             rows.append([label, *cells, *scales, _parameters_text(standing)])
         has_parameters = any(row[-1] for row in rows)
         last_heading = "parameters" if has_parameters else ""

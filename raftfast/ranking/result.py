@@ -23,6 +23,8 @@ _ERROR_MIN = 0.002
 """The smallest relative error of any value, which is about the interpolation error."""
 _DOWNTIME_FACTOR = 10
 """In a saved scenario, a crashed server returns after this multiple of the p99 failover."""
+UNVERIFIED = "(?)"
+"""The mark of a strategy that has a place, but was not searched for lasting faults."""
 SHARES_STATE = "shares state between its servers, which the servers of a real cluster cannot do"
 
 
@@ -67,6 +69,11 @@ class Standing:
         if self.verification is None:
             return "not verified"
         return "failed" if self.verification.problem else "passed"
+
+    @property
+    def _marked_name(self) -> str:
+        is_unverified = self.place and not self.verification
+        return f"{self.strategy} {UNVERIFIED}" if is_unverified else self.strategy
 
     def figure(self, name: str, environment: str | None = None) -> float:
         """Return an attribute of `Expectation` in one environment, or its geometric mean over

@@ -161,9 +161,8 @@ def verify_strategy(
         if verification.problem:
             return verification
     for scenario in scenarios.values():
-        named_strategy = all_strategies().get(scenario.timeouts.strategy or "")
-        if named_strategy and scenario.protocol.pre_vote == "off":
-            verification = replace(verification, flaw=named_strategy.flaw)
+        if flaw := known_flaw(scenario):
+            verification = replace(verification, flaw=flaw)
         if not verification.stuck and scenario.cluster.nodes not in verification.scopes:
             verification = _search_faults(verification, scenario, jobs, progress)
             if verification.stuck and (with_pre_vote := _with_pre_vote(scenario)):
@@ -172,6 +171,12 @@ def verify_strategy(
                     verification, pre_vote_helps=not (retry.stuck or retry.shared_faults)
                 )
     return verification
+
+
+def known_flaw(scenario: Scenario) -> str:
+    """Return the known weakness of a scenario's named strategy, or "" if none applies."""
+    named_strategy = all_strategies().get(scenario.timeouts.strategy or "")
+    return named_strategy.flaw if named_strategy and scenario.protocol.pre_vote == "off" else ""
 
 
 def _search_faults(

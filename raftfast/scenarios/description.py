@@ -86,6 +86,7 @@ class Description:
     @classmethod
     def from_file(cls, path: str | os.PathLike[str], preset: str | None = None) -> Description:
         source = os.fspath(path)
+        presets.check_known(source)
         if presets.is_preset(source):  # Add "./", so that the file is not taken for a preset.
             source = f"./{source}"
         return cls.from_tables(read_toml(source), preset, source, Path(source).parent)

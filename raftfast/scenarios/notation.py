@@ -1,4 +1,4 @@
-"""Converts values such as "150ms", "5%", "2/min", "10k", "1..5s" and 1e3 to plain numbers.
+"""Converts values such as "150ms", "5%", "2/min", "10k", "1..5s" and 1e3 to numbers, and back.
 
 A number without a unit is in the key's own unit, which is milliseconds for times.
 """
@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import cache
 
 from .._util.error_messages import Origin
+from .._util.toml import inline
 from .._util.units import (
     COUNTS,
     FRACTION_UNITS,
@@ -19,15 +20,17 @@ from .._util.units import (
     split_rate,
     with_common_unit,
 )
+from .._util.wording import round_as_typed
 from ..errors import InputError
 from .distributions import FILE_KEYS
 from .event_fields import key_shape
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
-from .schema import RECORDS
+from .schema import KEYS, RECORDS
 from .short_keys import full_key
 from .value_types import Key, convert, integer
 
+CANNOT_FOLLOW = "cannot follow another key; to vary two keys together, use [[zip]] in a sweep file"
 _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
 """The equivalent spellings of a switch. A key that accepts one spelling also accepts the other."""
 
@@ -68,6 +71,8 @@ def _key_in_numbers(key: str, shape: Key, value: object) -> object:
         return value
     if not shape.is_distribution and _accepts(key, value):
         return value
+    if isinstance(value, str) and value.endswith("_ms") and full_key(value) in KEYS:
+        raise Origin(key).wrong(value, CANNOT_FOLLOW)
     number = _range(shape, value) or _converted(key, value)
     return int_if_whole(number) if takes_whole_numbers(key) else number
 
@@ -81,6 +86,28 @@ def _range(shape: Key, value: object) -> object:
         return None
     bounds = [integer(low), integer(high)]
     return {"uniform": bounds} if shape.is_distribution else bounds
+
+
+def as_typed(key: str, value: object) -> str:
+    """Return the value of a key as a user would type it in an option, such as 60..90."""
+    if isinstance(value, str):
+        return value
+    is_uniform = isinstance(value, Mapping) and list(value) == ["uniform"]
+    shape = key_shape(full_key(key))
+    if is_uniform or (shape and shape.is_range):
+        match value["uniform"] if isinstance(value, Mapping) else value:
+            case [int() | float() as low, int() | float() as high]:
+                return f"{_compact(low)}..{_compact(high)}"
+    return _compact(value)
+
+
+def _compact(value: object) -> str:
+    """Return a value as TOML without spaces, so that a line break cannot split it."""
+    if isinstance(value, Mapping):
+        return "{" + ",".join(f"{name}={_compact(part)}" for name, part in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return f"[{','.join(map(_compact, value))}]"
+    return inline(int_if_whole(round_as_typed(value)))
 
 
 def is_one_value(name: str, value: object) -> bool:

@@ -116,7 +116,20 @@ def is_file(argument: str) -> bool:
         return os.path.isfile(argument)
     if os.path.exists(argument):
         return True
-    raise InputError(f"neither a preset nor a file; {suggest(argument)}", source=argument)
+    raise _unknown(argument)
+
+
+def check_known(argument: str) -> None:
+    """Raise InputError if a word that does not look like a path is neither a preset nor a file."""
+    has_suffix = os.path.splitext(argument)[1][1:].isalpha()
+    if os.path.lexists(argument) or has_suffix or os.path.dirname(argument):
+        return
+    if full_name(argument) not in names():
+        raise _unknown(argument)
+
+
+def _unknown(argument: str) -> InputError:
+    return InputError(f"neither a preset nor a file; {suggest(argument)}", source=argument)
 
 
 def label(argument: str) -> str:

@@ -36,10 +36,18 @@ def test_the_short_help_fits_a_screen_and_the_long_help_has_every_option(name):
 
 
 def test_the_short_help_has_the_options_of_the_readme():
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    readme = (ROOT / "README.md").read_text(encoding="utf-8").replace("\\\n", "")
     examples = re.findall(r"^(?:\$ )?raftfast (\w+) (.*)", readme, re.M)
     examples = [(name, words) for name, words in examples if name in COMMANDS]
     assert len(examples) >= 5
     for name, words in examples:
         listed = re.findall(r"^  (-\S+)", help_of(name, "-h"), re.M)
         assert {x for x in shlex.split(words) if x.startswith("-")} <= set(listed), name
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_a_description_has_at_most_twelve_lines_and_four_examples(name):
+    text = help_of(name, "--help")
+    description = re.split(r"^\S.*:$", text.partition("\n\n")[2], flags=re.M)[0]
+    assert len(description.strip().splitlines()) <= 12
+    assert len(re.findall(r"^ +raftfast ", text.partition("Examples:")[2], re.M)) <= 4

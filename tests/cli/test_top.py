@@ -82,7 +82,7 @@ def test_common_keys_are_listed_once():
     some = ranking(100, 120, keys=2)
     rows = [{**row, "protocol.key_1": [1, 2]} for row in some.rows]
     lines = table(replace(some, groups=[Group({}, [0, 1], rows)]))
-    assert lines[1] == "all with key_1 = [1, 2]"
+    assert lines[1] == "all with key_1 = [1,2]"
     assert not any("key_1" in line for line in lines[2:])
 
 
@@ -121,7 +121,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     done = raftfast("sweep", *VARIED)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
-    assert "Use election_ms = [150, 300], the fastest" in done.stdout
+    assert "Use election_ms = 150..300, the fastest" in done.stdout
     assert "were not saved." in done.stdout
 
 

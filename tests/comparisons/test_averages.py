@@ -49,7 +49,7 @@ def test_a_difference_is_the_mean_over_all_groups(compared: tuple[Path, Compared
 def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) -> None:
     path, found = compared
     lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
-    text = "With election_ms=[100, 130] instead of election_ms=[150, 300], elections are"
+    text = "With election_ms=100..130 instead of election_ms=150..300, elections are"
     assert text in " ".join(lines[:10])
     assert "These are averages over 6 groups" in " ".join(lines[:15])
     assert max(map(len, lines)) <= 80

@@ -155,7 +155,8 @@ def test_small_differences_do_not_add_up_to_a_defeat():
     ],
 )
 def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
-    text = " ".join(run_command("compare", *words, "-n", "200").stdout.split())
+    done = run_command("compare", *words, "-n", "200")
+    text = " ".join((done.stderr + done.stdout).split())
     assert ("use raftfast rank" in text) == (warning is not None)
     assert warning in text if warning else "followers can time out" not in text
 
@@ -189,7 +190,7 @@ def test_a_side_that_never_replaces_a_leader_beats_nobody():
 
 
 def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
-    def trials(scenario, stalls, crashes):
+    def trials(scenario, stalls, crashes, counts_writes):
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
         return SimpleNamespace(expectation=lambda: expectation)
 

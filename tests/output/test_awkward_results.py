@@ -227,7 +227,7 @@ def test_few_trials_show_neither_sameness_nor_a_winner(seed):
 
 def test_an_open_interval_makes_no_point_as_good_as_the_best():
     with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
-        assert "~" not in str(points) and "open end" in str(points)
+        assert "~" not in str(points) and "p99 open" in str(points)
 
 
 def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
@@ -352,7 +352,7 @@ def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
     for first in ["jraft", "ratis"], ["ratis", "jraft"]:
         text = checked_text(raftfast.compare(*first, *others, n=700))
         assert re.search(r"jraft [\d.]+ [^*~]+ ratis|jraft [\d.]+ [^*~]+ braft", text)
-        assert re.search(r"ratis \*[\d.]+ [^*~]+ (jraft|braft)", text)
+        assert re.search(r"ratis \*[\d.]+ [^*~]+ \*[\d.]+ [^*~]*(jraft|braft)", text)
 
 
 def test_an_undecided_verdict_beside_a_clear_interval_is_explained():

@@ -1,5 +1,6 @@
 """Every command's plot, with inputs that make texts collide."""
 
+import re
 import shutil
 
 import numpy as np
@@ -105,3 +106,78 @@ def test_a_hundred_thousand_points_can_be_plotted(layout):
         figure = draw_sampled([axis], column, LONG, LONG, layout)
     assert_fits(figure)
     assert layout.y or figure.axes[0].get_yscale() == figure.axes[0].get_xscale() == "log"
+
+
+def timeouts(count):
+    return "election.low=" + ",".join(str(200 + 9 * i) for i in range(count))
+
+
+PANELS = {1: "", 3: "-L nodes=3,5,7"}
+LATENCIES = "-L latency=0.2..0.6ms,15..25ms"
+KINDS = {
+    "line or map": "sweep -L {values} {panels} -n 5",
+    "rows": "sweep -L {ranges} {panels} -n 5",
+    "heat map": f"sweep -L {{values}} {LATENCIES} {{panels}} -n 5 --x election.low --y latency",
+    "tall map": f"sweep -L {{values}} {LATENCIES} {{panels}} -n 5 --y election.low --x latency",
+    "map of ranges": "sweep -L {ranges} -L loss=0,0.01 {panels} -n 5 --x latency --y loss",
+    "configurations": "top r.db --where mean<1s {constraints}",
+    "best": "top r.db --per election.low",
+    "frontier": "top r.db --frontier messages.mean",
+    "effects": "compare r.db --by election.low {metrics}",
+    "comparison": "compare -L {values} -n 20 {metrics}",
+    "measured": "compare {files}",
+    "history": "history {files} {metrics}",
+    "check": "check checks.toml --against b.json -n 20 -s 2 --allow-changed",
+    "rank": "rank paper {strategies} --fixed-parameters --no-verify -n 100",
+    "trace": "trace --trial 0 -p nodes={servers}",
+    "run": "run -n {count}",
+}
+THREE_PANELS = [
+    (kind, 3) for kind, line in KINDS.items() if re.search("{(panels|constraints|metrics)}", line)
+]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("untimed_checks")
+@pytest.mark.parametrize("count", [2, 20, 200])
+@pytest.mark.parametrize(("kind", "panels"), [*((kind, 1) for kind in KINDS), *THREE_PANELS])
+def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_path, monkeypatch):
+    line = KINDS[kind]
+    figures = []
+    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    parts = {
+        "count": count,
+        "servers": min(count, 20),
+        "values": timeouts(count),
+        "ranges": "latency=" + ",".join(f"{i / 20}..{i / 10}" for i in range(1, count + 1)),
+        "panels": PANELS[panels],
+        "constraints": "--where messages<99" * (panels > 1),
+        "metrics": "--metrics mean" + ",p50,p90" * (panels > 1),
+        "files": " ".join(f"version-{i}.csv" for i in range(count)),
+        "strategies": " ".join(f"--strategy s{i}=uniform_ms+{i}" for i in range(count)),
+    }
+    for i in range(count):
+        times = np.random.default_rng(i).uniform(100, 200 + i, 40)
+        (tmp_path / f"version-{i}.csv").write_text("\n".join(map(str, times)), "utf-8")
+    if "r.db" in line:
+        raftfast(*f"sweep -L {timeouts(count)} -n 20 -j 1 -o r.db".split(), cwd=tmp_path)
+    if "b.json" in line:
+        tables = "".join(f'[[scenario]]\nname = "cluster {i}"\n' for i in range(count))
+        (tmp_path / "checks.toml").write_text(f'thresholds.mean = "<= +5%"\n{tables}', "utf-8")
+        raftfast("check", "checks.toml", "--save", "b.json", "-n", "20", cwd=tmp_path)
+    done = raftfast(*line.format(**parts).split(), "--plot", "plot.svg", cwd=tmp_path)
+    assert len(figures) == 1, done.stderr
+    assert_fits(figures[0])
+
+
+@pytest.mark.parametrize("count", [3, 40])
+def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    lows = ",".join(str(low) for low in [60, *range(400, 399 + count)])
+    line = f"sweep -L election.low={lows} -L latency=1,2 -n 20 -j 1 --x election.low --plot p.svg"
+    raftfast(*line.split(), cwd=tmp_path)
+    axes = figures[0].axes[0]
+    crosses = sum(len(line.get_xdata()) for line in axes.lines if line.get_marker() == "x")
+    assert crosses + sum(text.get_text().startswith("x ") for text in axes.texts) == 2
+    assert "x does not qualify" in " ".join(figures[0].get_supxlabel().split())

@@ -179,7 +179,7 @@ def test_longer_stalls_change_the_recommendation(folder, rough_rates):
         ("etcd -L election-timeout=1000,2000", "also try a smaller election-timeout,"),
         ("paper -L heartbeat=25,50", "also try a larger heartbeat_ms,"),
         ("paper -L heartbeat=25,50,100,149", "Try heartbeat_ms between 50 and 100."),
-        ("paper -L election=[80,160],[150,300]", "Try election_ms between [80, 160] and [150,"),
+        ("paper -L election=[80,160],[150,300]", "Try election_ms between 80..160 and 150..300"),
         ("etcd -L election-timeout=500,1000", None),  # etcd wants five heartbeats.
         ("consul -L raft_multiplier=1,2", None),
         ("consul -L raft_multiplier=1,2 -p latency=300", None),  # Only integers are valid.

@@ -105,9 +105,9 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
     expected = """crashes 5.0 times a month, with 15 stalls a month lasting 10 ms to 90 ms At 2.0
         needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
-        uniform. a was not verified under cut links or in a full simulation.
-        | mean | +/- | tail | p99 | factor | timeouts | parameters / 1 a | 100 | 3 % | 200 | 300 |
-        1.5 | 225 to 450 | k=4* / ... 450 | k=4 / ... add -P x.k=LOW..HIGH"""
+        uniform. A strategy with "(?)" was not verified under cut links or in a full simulation,
+        ... | mean | +/- | tail | p99 | factor | timeouts | parameters / 1 a (?) | 100 | 3 % | 200 |
+        300 | 1.5 | 225 to 450 | k=4* / ... 450 | k=4 / ... add -P x.k=LOW..HIGH"""
     assert_says(found, expected, ["Equal ranks", "interpolated", "is assumed"])
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))
     assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... Equal ranks")

@@ -10,6 +10,8 @@ from matplotlib.ticker import FixedLocator
 
 from raftfast.output.plots import style
 
+MARGIN_PX = 4
+
 
 def assert_fits(figure):
     """No texts overlap or leave the figure, and numeric axes have at least two labelled ticks."""
@@ -25,13 +27,16 @@ def assert_fits(figure):
     pixels = np.asarray(canvas.buffer_rgba())
     edges = (pixels[:2], pixels[-2:], pixels[:, :2], pixels[:, -2:])
     assert all((edge == 255).all() for edge in edges)
+    inside = figure.bbox.padded(-MARGIN_PX)
     for text, box in drawn.items():
-        assert all(figure.bbox.padded(1).contains(*corner) for corner in box.corners()), text
+        assert all(inside.contains(*corner) for corner in box.corners()), text
     for (one, a), (other, b) in itertools.combinations(drawn.items(), 2):
-        # The boxes of slanted texts overlap although the texts do not.
-        if one.get_rotation() % 90 == 0 or other.get_rotation() % 90 == 0:
-            overlap = min(min(a.x1, b.x1) - max(a.x0, b.x0), min(a.y1, b.y1) - max(a.y0, b.y0))
-            assert overlap < 1.5, (one, other)
+        overlap = min(min(a.x1, b.x1) - max(a.x0, b.x0), min(a.y1, b.y1) - max(a.y0, b.y0))
+        if one.get_rotation() % 90 and other.get_rotation() % 90:
+            # The boxes of slanted texts overlap long before the texts do.
+            distance = abs(a.x1 - b.x1) * np.sin(np.radians(one.get_rotation()))
+            overlap = min(overlap, one.get_fontsize() * figure.dpi / 72 - distance)
+        assert overlap < 1.5, (one, other)
     for axes in (x for x in figure.axes if x.get_visible() and x.axison):
         for axis in (axes.xaxis, axes.yaxis):
             labels = axis.get_majorticklabels()

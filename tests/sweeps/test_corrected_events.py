@@ -58,10 +58,12 @@ def test_only_scripts_whose_events_can_meet_are_flagged():
 
 
 @pytest.mark.parametrize("name", builtin.names())
-def test_a_built_in_scenario_is_flagged_only_if_it_has_counted_learners(name):
-    assert not corrections(Scenario.of("etcd", name, nodes=5))
+def test_a_built_in_scenario_is_flagged_only_for_counted_learners_or_disk_stalls(name):
+    assert bool(corrections(Scenario.of("etcd", name, nodes=5))) == (name == "slow-member")
     with_learners = Scenario.of("etcd", name, nodes=5, learners=[3, 4])
-    assert bool(corrections(with_learners)) == (name in ("site-loss", "partition-heal"))
+    assert bool(corrections(with_learners)) == (
+        name in ("site-loss", "partition-heal", "slow-member")
+    )
 
 
 @pytest.mark.parametrize("learners", [[3, 4], [0, 1], [1, 3], [0], [2, 3, 4, 5]])

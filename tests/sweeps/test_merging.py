@@ -70,18 +70,21 @@ def test_a_damaged_shard_is_rejected_and_leaves_a_valid_file(damage):
         assert list(resumed["digest"]) == list(whole["digest"])
 
 
-def test_sound_rows_are_verified_without_the_ordinary_reader(monkeypatch):
-    monkeypatch.setattr(store.Store, "_blocks_from", None)
+def test_a_batch_has_the_column_sums_of_its_rows():
     with closing(store.Store.open("1.db")) as shard:
         (points,) = shard.finished_points(100)
         assert (shard.read_batch(points).sums == shard.meta.sums()).all()
 
 
-def test_rows_that_cannot_be_decoded_are_verified_by_the_ordinary_reader(monkeypatch):
-    monkeypatch.setattr(store, "last_columns", lambda *_: None)
-    with closing(store.Store.open("1.db")) as shard:
-        (points,) = shard.finished_points(100)
-        assert (shard.read_batch(points).sums == shard.meta.sums()).all()
+def test_the_order_of_the_files_does_not_matter_if_one_has_more_trials():
+    spec = {"sweep": {"nodes": [3, 5]}}
+    for shard, trials in (1, 10), (2, 20):
+        raftfast.sweep(spec, f"s{shard}.db", shard=(shard, 2), trials=trials, jobs=1).close()
+    merges = {"a.db": ["s1.db", "s2.db"], "b.db": ["s2.db", "s1.db"], "s2.db": ["s1.db"]}
+    for out, parts in merges.items():
+        with raftfast.merge(out, parts) as merged:
+            assert (merged.spec.trials, merged.status()["left"]) == (20, 1)
+            assert list(merged["trials"]) == [10, 20]
 
 
 def test_an_interrupted_merge_can_be_repeated(tmp_path):

@@ -75,7 +75,7 @@ def test_the_winner_meets_each_limit_or_has_its_sentence(name, by_setting, facto
 def test_a_refused_configuration_is_named_but_neither_recommended_nor_suggested():
     recommendation, text = recommended("etcd", {"election.low": [200, 300, 400, 1000]})
     assert recommendation.setting == {"timeouts.election_ms.low": 1000}
-    assert "[300, 600] is faster, but etcd-3.5 refuses election-timeout = 300" in text
+    assert "300..600 is faster, but etcd-3.5 refuses election-timeout = 300" in text
     assert "Try election_ms.low between 500 and 1000." in text
     winner, *others = recommendation.rows()
     assert list(winner)[-1] == "problems" and winner["problems"] is None

@@ -230,13 +230,14 @@ def _names(keys: Sequence[str]) -> str:
 
 
 def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
-    return shorten(" / ".join(value_label(values[key]) for key in keys), _LABEL_MAX)
+    return shorten(" / ".join(value_label(key, values[key]) for key in keys), _LABEL_MAX)
 
 
 def _tooltip(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
     keys = [
-        f"{short_name(key)} = {value_label(row[key])}" for key in (*ranking.per, *ranking.settings)
+        f"{short_name(key)} = {value_label(key, row[key])}"
+        for key in (*ranking.per, *ranking.settings)
     ]
     values = [f"{metric_name(name)}: {number(_factor(name) * row[name], 4)}" for name in columns]
     return "\n".join([*keys, *values])

@@ -37,7 +37,6 @@ _FADED = 0.35
 _LOG_RATIO = 10
 _LEGEND_CHARACTERS = 64
 _CHARACTER_IN = 0.085
-_CAPTION_PER_IN = 16
 _PANEL_IN = 2.0
 _LABEL_MAX = 20
 """Longer configuration labels make the figure wider."""
@@ -68,15 +67,10 @@ def draw_configurations(
     """Draw each configuration's values in all conditions, and its worst value per constraint."""
     rows = list(labels.configurations)
     limits = [] if has_given_axes() else recommendation.limits
-    figure = new_figure(title, facts, 2.7 + 0.26 * max(4, len(rows)))
-    if not has_given_axes():
-        longest = max(map(len, labels.configurations.values()))
-        label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
-        figure.set_figwidth(WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1))
-        # Wrap the caption here, because matplotlib would leave no margin.
-        caption = figure.texts[-1]
-        characters = int(_CAPTION_PER_IN * figure.get_figwidth())
-        caption.set_text(_wrapped(caption.get_text(), characters))
+    longest = max(map(len, labels.configurations.values()))
+    label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
+    width_in = WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1)
+    figure = new_figure(title, facts, 2.7 + 0.26 * max(4, len(rows)), width_in=width_in)
     ratios = [2] + [1] * len(limits)
     panels = new_panels(figure, 1, len(ratios), sharey=True, squeeze=False, width_ratios=ratios)[0]
     main, *others = panels

@@ -60,6 +60,8 @@ _HEADING_MAX = 26
 
 _UNSURE = "~"
 """The mark for values that may be as good as the best value."""
+_FAILING = "x"
+_CROSS_PT = 5
 
 
 class Arrangement(NamedTuple):
@@ -230,8 +232,11 @@ class _Cells:
         self.column = column
         self.is_outlined = column.is_marked & bool(column.ranked)
         self.unsure = column.is_tied & ~self.is_outlined
+        self.failing = column.is_failing
+        self.cross_pt = min(_CROSS_PT, 0.6 * 72 * min(width_in, height_in))
         size = max(len(number(end)) for end in (low, high))
-        self.has_text = width_in >= max(_TEXT_IN, _CHARACTER_IN * (size + 2)) and height_in >= 0.2
+        text_in = _CHARACTER_IN * (size + 2 + int(self.failing.any()))
+        self.has_text = width_in >= max(_TEXT_IN, text_in) and height_in >= 0.2
         interval_in = max(_INTERVAL_IN, _CHARACTER_IN * (2 * size + 3))
         has_room = width_in >= interval_in and height_in >= 0.4
         self.has_intervals = has_room and column.has_intervals
@@ -243,6 +248,8 @@ class _Cells:
             text += f"; outlined: {self.column.meaning_of_marks}"
         if self.has_text and self.unsure.any():
             text += f"; {_UNSURE} may be as good"
+        if self.failing.any():
+            text += f"; {_FAILING} does not qualify"
         return text
 
     def draw(self, axes: Axes, places: NDArray[np.intp]) -> None:
@@ -260,17 +267,25 @@ class _Cells:
         for y, x in np.argwhere(self.is_outlined[places]):
             frame = Rectangle((x, y), 1, 1, fill=False, edgecolor=COLOURS[1], lw=2.5, zorder=3)
             axes.add_patch(frame).set_clip_on(False)
+        inks = np.where(colours[..., :3].mean(axis=-1) < _DARK, _ON_DARK, _ON_LIGHT)
         if self.has_text:
             for (y, x), place in np.ndenumerate(places):
                 if self.column.is_done[place]:
-                    dark = colours[y, x, :3].mean() < _DARK
-                    self._write(axes, x + 0.5, y + 0.5, place, _ON_DARK if dark else _ON_LIGHT)
+                    self._write(axes, x + 0.5, y + 0.5, place, str(inks[y, x]))
+            return
+        for ink in (_ON_DARK, _ON_LIGHT):
+            crossed = self.failing[places] & (inks == ink)
+            if crossed.any():
+                how: dict[str, Any] = {"color": ink, "ms": self.cross_pt, "mew": self.cross_pt / 6}
+                axes.plot(across[crossed], up[crossed], _FAILING, scalex=False, scaley=False, **how)
 
     def _write(self, axes: Axes, x: float, y: float, place: Any, colour: str) -> None:
         how: dict[str, Any] = {"ha": "center", "va": "center", "color": colour, "in_layout": False}
         value, *ends = self.column.texts(place, 3, 2)
-        unsure = _UNSURE if self.unsure[place] else ""
-        axes.text(x, y, f"{unsure}{value}", fontsize=9, **how)
+        mark = _UNSURE if self.unsure[place] else ""
+        if self.failing[place]:
+            mark = f"{_FAILING} "
+        axes.text(x, y, f"{mark}{value}", fontsize=9, **how)
         if self.has_intervals and ends[0] != ends[1]:
             below: dict[str, Any] = {"xytext": (0, -10), "textcoords": "offset points"}
             axes.annotate(" to ".join(ends), (x, y), fontsize=7, **below, **how)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -10,11 +11,14 @@ from matplotlib.axis import Axis
 from matplotlib.figure import Figure
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.text import Annotation, Text
+from matplotlib.textpath import text_to_path
 from matplotlib.ticker import FuncFormatter, Locator, LogLocator, MaxNLocator, NullLocator
 from matplotlib.transforms import Bbox, BboxBase
 
 _TICKS_MIN, _TICKS_MAX = 3, 9
 _GAP_PT = 3
+_HINTING = 1.03
+"""Letters that are fitted to pixels can be this much wider than their outlines."""
 
 
 class _PlainLogLocator(Locator):
@@ -39,6 +43,23 @@ def plain_log_ticks(axis: Axis) -> None:
     axis.set_major_locator(_PlainLogLocator())
     axis.set_minor_locator(NullLocator())
     axis.set_major_formatter(FuncFormatter(lambda tick, _: f"{tick:.10f}".rstrip("0").rstrip(".")))
+
+
+def wrap(text: Text, width_in: float) -> None:
+    """Break a text into lines of at most this width. matplotlib's own wrapping leaves no margin."""
+    font = text.get_fontproperties()
+    width_pt = 72 * width_in / _HINTING
+    lines: list[str] = []
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing")
+        for word in text.get_text().split(" "):
+            longer = " ".join([*lines[-1:], word])
+            length_pt, _, _ = text_to_path.get_text_width_height_descent(longer, font, False)
+            if length_pt <= width_pt:
+                lines[-1:] = [longer]
+            else:
+                lines.append(word)
+    text.set_text("\n".join(lines))
 
 
 class LegibleLayout(ConstrainedLayoutEngine):
@@ -68,14 +89,23 @@ def _thinned(axis: Axis, gap: float) -> Iterator[Bbox]:
     low, high = sorted(axis.get_view_interval())
     last = None
     for place, label in zip(axis.get_majorticklocs(), axis.get_majorticklabels(), strict=False):
-        if low <= place <= high and label.get_text() and not label.get_rotation():
+        if low <= place <= high and label.get_text():
             box = label.get_window_extent()
-            is_crowded = last is not None and last.padded(gap).overlaps(box)
+            is_crowded = last is not None and _touches(label, box, last, gap)
             # An invisible label would be missing from the list when the figure is drawn again.
             label.set_alpha(0 if is_crowded else None)
             if not is_crowded:
                 last = box
                 yield box
+
+
+def _touches(label: Text, box: Bbox, previous: Bbox, gap: float) -> bool:
+    if not label.get_rotation():
+        return bool(previous.padded(gap).overlaps(box))
+    # Slanted labels are parallel and end at their ticks. Their boxes overlap long before they do.
+    distance = (box.x1 - previous.x1) * math.sin(math.radians(label.get_rotation()))
+    line_height = float(label.get_fontsize()) * gap / _GAP_PT
+    return bool(distance < line_height + gap / 2)
 
 
 def _place(text: Annotation, taken: list[Bbox], figure: BboxBase) -> None:

@@ -50,6 +50,7 @@ WIDTH_IN = 8.0
 """The width of a plot in inches. At this width, 10-point text is legible in a README and on a
 slide."""
 
+_MARGIN_IN = 0.1
 _FACTS_MAX, _WORD_MAX = 480, 50
 """The greatest length of a caption, and of a word, which cannot be wrapped."""
 
@@ -119,7 +120,12 @@ def style() -> Iterator[None]:
 
 
 def new_figure(
-    title: str, facts: str = "", height_in: float = 4.5, *, made: str = "Simulated"
+    title: str,
+    facts: str = "",
+    height_in: float = 4.5,
+    *,
+    made: str = "Simulated",
+    width_in: float = WIDTH_IN,
 ) -> Figure:
     """Return a figure without axes, with the main finding as its title and `facts` as its caption.
 
@@ -127,7 +133,7 @@ def new_figure(
     """
     from matplotlib.figure import Figure
 
-    from .legibility import LegibleLayout
+    from .legibility import LegibleLayout, wrap
 
     while len(title) > TITLE_MAX:
         end = max(title.rfind("; "), title.rfind(". "))
@@ -142,16 +148,14 @@ def new_figure(
         return _caller_figure(caller_axes, title)
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
-    figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
-    # When matplotlib wraps text, it treats an unescaped "$" as the start of a formula.
+    figure = Figure(figsize=(width_in, height_in), layout=LegibleLayout())
+    how: dict[str, Any] = {"x": _MARGIN_IN / width_in, "ha": "left"}
+    texts = [figure.suptitle(title, fontsize=12, weight="bold", **how)]
     if facts:
-        facts = f"{made} with raftfast: {in_line(facts)}"
-    title = title.replace("$", "\\$")
-    facts = facts.replace("$", "\\$")
-    how: dict[str, Any] = {"x": 0.1 / WIDTH_IN, "ha": "left", "wrap": True, "parse_math": True}
-    figure.suptitle(title, fontsize=12, weight="bold", **how)
-    if facts:
-        figure.supxlabel(facts, fontsize=8, color=FAINT, **how)
+        caption = f"{made} with raftfast: {in_line(facts)}"
+        texts.append(figure.supxlabel(caption, fontsize=8, color=FAINT, **how))
+    for text in texts:
+        wrap(text, width_in - 2 * _MARGIN_IN)
     return figure
 
 

@@ -276,7 +276,7 @@ def _draw_band(axes: Axes, key: str, values: Sequence[Any], column: PlottedColum
     axes.set_xlabel(shorten(with_unit(key), _KEY_MAX))
     known = np.flatnonzero(np.isfinite(median)).tolist()
     texts = [
-        f"{short_name(key)} = {value_label(bins.values[i])}\nmedian {number(median[i], 4)}"
+        f"{short_name(key)} = {value_label(key, bins.values[i])}\nmedian {number(median[i], 4)}"
         for i in known
     ]
     explain(axes, x[known], median[known], texts)

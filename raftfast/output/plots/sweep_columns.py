@@ -13,11 +13,11 @@ from matplotlib.axes import Axes
 from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
-from ..._util.toml import inline
-from ..._util.wording import number, round_as_typed, shorten
+from ..._util.wording import number, shorten
 from ...comparisons.metrics import is_rate
+from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
-from ...sweeps.analysis.bins import is_logarithmic
+from ...sweeps.analysis.bins import Span, is_logarithmic
 from ...sweeps.analysis.selection import MISSING, GridColumn
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.spec import Spec
@@ -34,11 +34,13 @@ class Marks(NamedTuple):
         points: The marked points. A plot that must fix some keys takes them from the first point.
         tied: The points that may be as good.
         meaning: What the marked points are.
+        failing: The points whose configuration does not qualify.
     """
 
     points: Sequence[int] = ()
     tied: Sequence[int] = ()
     meaning: str = ""
+    failing: Sequence[int] = ()
 
 
 @dataclass(frozen=True)
@@ -125,6 +127,11 @@ class PlottedColumn(GridColumn):
         return np.isin(self.point, self.marks.tied)
 
     @property
+    def is_failing(self) -> NDArray[np.bool_]:
+        failing = self.marks.failing if self.marks else ()
+        return np.asarray(self.is_done & np.isin(self.point, failing))
+
+    @property
     def may_be_best(self) -> NDArray[np.bool_]:
         """A mask of the points whose interval overlaps the interval of the best point."""
         low, high = self.low[self.best], self.high[self.best]
@@ -172,7 +179,8 @@ class PlottedColumn(GridColumn):
             interval = f"\n95 % interval {low} to {high}" if low != high else ""
             point = self.spec.point(int(self.point[i]))
             keys = [
-                f"{short_name(key)} = {value_label(swept)}" for key, swept in point.values.items()
+                f"{short_name(key)} = {value_label(key, swept)}"
+                for key, swept in point.values.items()
             ]
             lines = [point.name] if point.name else keys
             texts.append("\n".join([*lines, f"{self.label}: {value}{interval}"]))
@@ -190,15 +198,13 @@ _LABEL_MAX = 28
 _TICKS_MAX = 8
 
 
-def value_label(value: Any) -> str:
-    """Return the value of a key as a short label. A range is written with a dash between its
-    ends."""
-    value = round_as_typed(value)
-    if isinstance(value, list) and len(value) == 2 and all(map(_is_number, value)):
-        return f"{value[0]:g}\N{EN DASH}{value[1]:g}"
+def value_label(key: str, value: Any) -> str:
+    """Return the value of a key as a short label."""
+    if isinstance(value, Span):
+        return "\N{EN DASH}".join(as_typed(key, end) for end in value)
     if isinstance(value, str):
-        return shorten(os.path.basename(value), _LABEL_MAX)
-    return shorten("none" if value is None else inline(value), _LABEL_MAX)
+        value = os.path.basename(value)
+    return shorten("none" if value is None else as_typed(key, value), _LABEL_MAX)
 
 
 def _is_number(value: object) -> bool:
@@ -216,7 +222,7 @@ class Dimension:
 
     @classmethod
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
-        labels = [" / ".join(map(value_label, row)) for row in zip(*columns, strict=True)]
+        labels = [" / ".join(map(value_label, keys, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = " / ".join(map(short_name, keys))
         return cls(name, labels, list(columns[0]) if numbers else None)

@@ -151,15 +151,15 @@ class BestPointsReport(Report):
         if not width:
             return self._html_document()
         if self.ranking.shows_ranges:
-            return Document(
-                [self._reservation(), *regions(self.ranking), [_POINTS_ADVICE], self.unfinished]
-            )
+            advice = [*self._trials_advice(), _POINTS_ADVICE]
+            return Document([self._reservation(), *regions(self.ranking), advice, self.unfinished])
         recommendation = self.recommendation
         points = []
         if self._lists_points:
             points = sections(
                 self.ranking, width, follows_recommendation=recommendation is not None
             )
+            points.append(self._trials_advice())
         parts = [*points, self.unfinished, self.model_caveats()]
         if recommendation is None:
             opening = [*self._reservation(), *self._why_no_recommendation()]
@@ -167,6 +167,14 @@ class BestPointsReport(Report):
         first = [*recommendation.paragraphs(), recommendation.table(width)]
         sections_shown = [*first, *parts, faults(self.result.spec)]
         return Document(sections_shown, hint_lines=self._room_for_hints)
+
+    def _trials_advice(self) -> list[Item]:
+        """Say how to add the trials that a constraint on a small fraction needs."""
+        needed = self.ranking.trials_needed
+        if not needed or not (pace := self.result._pace()).is_finished:
+            return []
+        time = pace.aside(needed - self.result.spec.trials)
+        return [Hint(f"To add them{time}, repeat the sweep with -n {needed}.")]
 
     @property
     def _room_for_hints(self) -> int:
@@ -241,6 +249,9 @@ class BestPointsReport(Report):
         listed = sections(self.ranking, follows_recommendation=recommendation is not None)
         points = [*chain(*listed), *self.model_caveats()]
         if recommendation is not None:
+            effects = self.importance.effects
+            negligible = {key for effect in effects if effect.negligible for key in effect.keys}
+            recommendation.caveats.negligible_keys = negligible
             others = [self._effects()]
             if self._lists_points:
                 others.append([FoldedTopic("Individual points"), *points])
@@ -256,7 +267,8 @@ class BestPointsReport(Report):
 
     def _effects(self) -> list[Item]:
         among = " among the points that qualify" if self.ranking.where else ""
-        effects = list(chain(*importance.sections(self.importance)))
+        suggested = self.recommendation.caveats.suggested_keys if self.recommendation else ()
+        effects = list(chain(*importance.sections(self.importance, suggested)))
         if self._has_choice:
             effects.append("The best value of a key is chosen without regard to stability.")
         return [Topic(f"Effects of the keys{among}"), *effects]

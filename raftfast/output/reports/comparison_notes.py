@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from ..._util.pace import Pace
 from ..._util.wording import counted, joined, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
@@ -120,10 +121,14 @@ def _undecided_advice(summary: ComparisonSummary) -> str:
     if all((row.value_at_least, row.reference_at_least) != (None, None) for row in rows):
         return 'A value with ">" is a lower bound; to see the value, raise stop.limit_ms.'
     more = [row.more_trials for row in rows if row.more_trials is not None]
+    runs = summary.results.values()
+    pace = compared._pace or Pace(sum(run.elapsed_s / run.trials for run in runs))
+    if not pace.is_finished:
+        return ""
     if len(more) == len(rows):
-        return (
-            f"About {round_up_trials(max(more)):,} more trials would settle the undecided metrics."
-        )
+        trials = round_up_trials(max(more))
+        time = pace.aside(trials)
+        return f"About {trials:,} more trials would settle the undecided metrics{time}."
     how = "raise -n"
     if compared.by:
         how = "repeat the sweep with a larger -n"

@@ -11,9 +11,10 @@ from ...comparisons.metric_rows import Comparison, too_few_for_same
 from ...comparisons.metrics import LEASE_COLUMNS
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
-from ...comparisons.sweep_points import averages, command_line_value
+from ...comparisons.sweep_points import averages, value_label
 from ...comparisons.variants import KeyLabel
 from ...comparisons.winner import find_tied_sides
+from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from . import metrics
@@ -60,12 +61,12 @@ class ComparisonSummary:
 
     def label(self, name: str) -> str:
         by = self.compared.by
-        return self.compared._label(name) if by is None else f"{short_name(by)}={name}"
+        if by is None:
+            return self.compared._label(name)
+        return KeyLabel.of({short_name(by): value_label(by, name)})
 
     def key_values(self, name: str) -> Mapping[str, str]:
         """Return the value of each varied key, or nothing if the side is not a variant."""
-        if self.compared.by is not None:
-            return {short_name(self.compared.by): name}
         label = self.label(name)
         return label.values if isinstance(label, KeyLabel) else {}
 
@@ -192,4 +193,4 @@ class ComparisonSummary:
 
 
 def group_name(group: Mapping[str, Any]) -> str:
-    return ", ".join(f"{key} = {command_line_value(value)}" for key, value in group.items())
+    return ", ".join(f"{key} = {as_typed(key, value)}" for key, value in group.items())

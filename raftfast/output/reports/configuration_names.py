@@ -17,7 +17,7 @@ from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.problems import WorstProblem
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from .metrics import listed, rate_name
-from .point_cells import text
+from .point_cells import text, value_texts
 
 _TIMES = {
     "election_ms": "election time",
@@ -85,7 +85,7 @@ class ConfigurationNames:
 
     def label(self, row: int) -> str:
         """Return a label such as "1500 / 100"."""
-        return " / ".join(map(text, self.values(row).values()))
+        return " / ".join(value_texts(self.values(row)))
 
     def brief(self, row: int) -> str:
         """Name a configuration in a text that has already named the keys."""
@@ -93,7 +93,7 @@ class ConfigurationNames:
 
     def condition_label(self, column: int) -> str:
         values = self.recommendation.condition_at(column)
-        return " / ".join(text(values[key]) for key in self.conditions)
+        return " / ".join(text(values[key], key=key) for key in self.conditions)
 
     def condition(self, column: int) -> str:
         """Return a phrase such as "site-loss" or "latency_ms = 50"."""
@@ -117,7 +117,7 @@ class ConfigurationNames:
 
 def assignments(values: Mapping[str, Any]) -> str:
     known = {key: value for key, value in values.items() if value is not None}
-    phrases = [f"{short_name(key)} = {text(value)}" for key, value in known.items()]
+    phrases = [f"{short_name(key)} = {text(value, key=key)}" for key, value in known.items()]
     return joined(phrases) if phrases else "the base scenario"
 
 

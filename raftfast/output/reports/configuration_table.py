@@ -96,7 +96,8 @@ def _key_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]
     configurations = [names.values(row) for row in rows]
     columns: list[Column] = [("", marks)]
     for key in names.choices:
-        columns.append((short_name(key), column_cells([values[key] for values in configurations])))
+        cells = column_cells([values[key] for values in configurations], key=key)
+        columns.append((short_name(key), cells))
     return columns + [_constraint_column(names, limit, rows) for limit in recommendation.limits]
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
-from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, joined, number, round_as_typed, signed
+from ..._util.wording import between, counted, decimals, joined, number, signed
 from ...comparisons.metrics import is_rate
+from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
@@ -62,12 +62,15 @@ def _ratio_cells(relative: Ratio | None) -> list[float | None]:
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
-def sections(ranking: Importance) -> list[Sequence[Item]]:
-    """Return a sentence on the most important key, a table of all effects, and then notes."""
+def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Sequence[Item]]:
+    """Return a sentence on the most important key, a table of all effects, and then notes.
+
+    The notes never advise ignoring one of the `suggested` keys.
+    """
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
-    first, *notes = sentences(ranking)
+    first, *notes = sentences(ranking, suggested)
     header, *rows = _relative_rows(ranking) if _is_relative(ranking) else _rows(ranking)
     last = len(header) - 1
     width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
@@ -101,14 +104,16 @@ def largest_effect(ranking: Importance) -> str:
     return f"{subject} {how} on {ranking.by}."
 
 
-def sentences(ranking: Importance) -> list[str]:
+def sentences(ranking: Importance, suggested: Collection[str] = ()) -> list[str]:
     """Return sentences on the most important key, the negligible keys, the strongest interaction,
     and the points that were left out."""
     measured = [effect for effect in ranking.effects if effect.difference is not None]
     notes = [largest_effect(ranking)]
     top = _clearest_effect(ranking)
     negligible = [
-        _names(effect.best) for effect in measured if effect.negligible and effect is not top
+        _names(effect.best)
+        for effect in measured
+        if effect.negligible and effect is not top and set(effect.keys).isdisjoint(suggested)
     ]
     if top and negligible:
         notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")
@@ -230,14 +235,7 @@ def _names(values: Mapping[str, Any]) -> str:
 
 def _values(values: Mapping[str, Any]) -> str:
     """Return values as they are written in an option, without spaces."""
-    return "/".join(map(_value, values.values()))
-
-
-def _value(value: Any) -> str:
-    value = round_as_typed(value)
-    if isinstance(value, float):
-        return f"{value:.4g}"
-    return value if isinstance(value, str) else inline(value).replace(" ", "")
+    return "/".join(as_typed(key, value) for key, value in values.items())
 
 
 def _number(by: str, value: float | None) -> str:

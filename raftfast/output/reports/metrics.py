@@ -288,7 +288,11 @@ class SideTable:
             values = [first_row.reference, *(row.value if row else None for row in column)]
             costs = side_costs(pairs, metric)
             direct_ties = ties[metric] if ties else None
-            marks = _marks(costs, _may_be_best(column, costs, direct_ties))
+            if direct_ties and self.columns and Metric.of(metric).quantile:
+                # No verdict stands beside this column, and the direct tests need no reference.
+                marks = _marks(costs, direct_ties)
+            else:
+                marks = _marks(costs, _may_be_best(column, costs, direct_ties))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
                 # Mark nothing, because no winner is preferable and a maximum is mostly noise.
                 marks = [""] * len(marks)

@@ -10,16 +10,16 @@ from ..._util.command_lines import quoted
 from ..._util.wording import joined, number, round_as_typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.named_strategies import without_hash
+from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.bins import Span
-from ...sweeps.export import as_text
 from .document import KeyText
 from .metrics import value as metric_value
 
 
-def text(value: Any, column: str = "") -> str:
-    """Format the value of a key, or of the result `column`. None is "-"."""
+def text(value: Any, column: str = "", *, key: str = "") -> str:
+    """Format the value of a `key`, or of the result `column`. None is "-"."""
     if value is None:
         return "-"
     if is_rate(column):
@@ -30,10 +30,10 @@ def text(value: Any, column: str = "") -> str:
         return without_hash(value)
     if not column:
         value = round_as_typed(value)
-    return number(value, 5) if isinstance(value, float) else str(as_text(value))
+    return number(value, 5) if isinstance(value, float) else as_typed(key, value)
 
 
-def column_cells(values: Sequence[Any], column: str = "") -> list[str]:
+def column_cells(values: Sequence[Any], column: str = "", *, key: str = "") -> list[str]:
     """Format values like `text`, but give all numbers the same decimals."""
     references = {value for value in values if isinstance(value, str)}
     if len(set(map(text, references))) < len(references):  # Files in two folders share a name.
@@ -43,7 +43,9 @@ def column_cells(values: Sequence[Any], column: str = "") -> list[str]:
     places = max((_decimals(value, column) for value in floats), default=0)
     factor, unit = (100, " %") if is_rate(column) else (1, "")
     return [
-        f"{Decimal(factor * value):.{places}f}{unit}" if is_aligned else text(value, column)
+        f"{Decimal(factor * value):.{places}f}{unit}"
+        if is_aligned
+        else text(value, column, key=key)
         for value, is_aligned in zip(values, is_number, strict=True)
     ]
 
@@ -76,4 +78,8 @@ def as_option(keys: Iterable[str]) -> str:
 
 
 def key_values(values: Mapping[str, Any]) -> str:
-    return ", ".join(f"{short_name(key)} = {text(value)}" for key, value in values.items())
+    return ", ".join(f"{short_name(key)} = {text(value, key=key)}" for key, value in values.items())
+
+
+def value_texts(values: Mapping[str, Any]) -> list[str]:
+    return [text(value, key=key) for key, value in values.items()]

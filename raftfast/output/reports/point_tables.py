@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 from statistics import median_high
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..._util.wording import at_least, between, counted, decimals, joined, plural
 from ...comparisons.metrics import is_rate
@@ -23,11 +23,8 @@ from .document import (
     Strong,
     Table,
 )
-from .point_cells import as_option, column_cells, heading, key_names, key_values, text
+from .point_cells import as_option, column_cells, heading, key_names, key_values, text, value_texts
 from .table_width import TableLayout
-
-if TYPE_CHECKING:
-    pass
 
 _TRANSPOSED_EXTRAS = 2
 """The number of extra statistics to show if the table is transposed, with a column for each
@@ -161,8 +158,7 @@ def _few_trials_note(ranking: BestPoints) -> list[str]:
         f"Such a small fraction needs at least {ranking.trials_needed:,} trials per point, so "
         "points may qualify by chance."
     )
-    hint = Hint("To add trials, repeat the sweep with a larger -n.")
-    return [Strong(text), hint] if ranking.trials_needed else []
+    return [Strong(text)] if ranking.trials_needed else []
 
 
 def _shows_ties(ranking: BestPoints) -> bool:
@@ -182,11 +178,12 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
     for key in ranking.per:
-        columns.append((CodeText(key), column_cells([group.values[key] for group in groups])))
+        cells = column_cells([group.values[key] for group in groups], key=key)
+        columns.append((CodeText(key), cells))
     known = [_has_best_configuration(ranking, group) for group in groups]
     for key in ranking.settings:
         values = [row[key] if is_known else None for row, is_known in zip(rows, known, strict=True)]
-        columns.append((CodeText(key), column_cells(values)))
+        columns.append((CodeText(key), column_cells(values, key=key)))
     if ranking.ends:
         columns += _value_and_interval(ranking)
     if _shows_ties(ranking):
@@ -256,9 +253,8 @@ def _open_interval_note(ranking: BestPoints) -> list[str]:
     known = (row for row in firsts if row[ranking.by] is not None)
     if not any(row[end] is None for row in known for end in ranking.ends):
         return []
-    note = f"The interval of {ranking.by} has an open end, so the order may be due to chance."
-    note += " More trials may close it."
-    return [note]
+    cause = f"Too few trials leave the interval of {ranking.by} open"
+    return [f"{cause}, so the order may be due to chance."]
 
 
 def regions_sentence(ranking: BestPoints) -> str:
@@ -287,11 +283,11 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     for group in ranking.groups:
         region = group.region
         if region and ranking.ranges_of(region):
-            cells = [text(region.values.get(key, "any")) for key in keys]
+            cells = [text(region.values.get(key, "any"), key=key) for key in keys]
             cells += [f"{region.points:,}", _qualifying_text(region)]
         else:
             cells = ["none"] + [""] * (len(keys) + 1)
-        rows.append([*map(text, group.values.values()), *cells])
+        rows.append([*value_texts(group.values), *cells])
     note = (
         f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
         "them pass the filters. Keys that are not shown can have any value."
@@ -307,7 +303,7 @@ def every_point(ranking: BestPoints) -> list[Item]:
     rows = sorted(ranking.rows, key=lambda row: row["point"])
     cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
     columns: dict[str, list[str]] = {
-        CodeText(key): column_cells([row[key] for row in rows]) for key in ranking.keys
+        CodeText(key): column_cells([row[key] for row in rows], key=key) for key in ranking.keys
     }
     metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
     columns |= {name: cells[name] for name in metrics}

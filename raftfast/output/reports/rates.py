@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..._util.toml import inline
 from ..._util.units import DAY_MS, MONTH_DAYS
 from ..._util.wording import plural, time
+from ...scenarios.notation import as_typed
 
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
@@ -84,7 +84,7 @@ def stalls_text(per_day: float, lengths: Any) -> str:
         case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:
             return f"{rate} (lognormal, median {time(median_ms)}, sigma {sigma:g})"
         case Mapping():
-            return f"{rate} ({inline(dict(lengths))} ms)"
+            return f"{rate} ({as_typed('for_ms', lengths)} ms)"
         case (low_ms, high_ms) if low_ms != high_ms:
             return f"{rate} lasting {time(low_ms)} to {time(high_ms)}"
     length_ms = lengths[0] if isinstance(lengths, tuple | list) else lengths

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, cast
 
 from ..._util.arguments import is_command
+from ..._util.pace import Pace
 from ..._util.printable import as_argument, in_line
 from ...scenarios.caveats import failover_notes
 from ...scenarios.named_strategies import CODE_FILE
@@ -87,10 +88,11 @@ class RecommendationReport(Report):
         advice = [*caveats.faster(), *caveats.next_sweep(), *self._single_condition()]
         sentences = [*caveats.omissions(), *caveats.noise_caveats()]
         more_trials = self._more_trials()
-        if more_trials and caveats.involve_stall_metrics:
-            sentences.append("More trials may settle this, except for the stall metrics:")
-        elif more_trials:
-            sentences.append("More trials may settle this:")
+        if more_trials:
+            added = (self.recommendation.trials_to_settle or 0) - self.recommendation.trials
+            exception = ", except for the stall metrics" if caveats.involve_stall_metrics else ""
+            time = Pace(self.recommendation.trial_s).aside(added)
+            sentences.append(f"More trials may settle this{time}{exception}:")
         elif caveats.involve_stall_metrics:
             sentences.append("More trials will not help, as stalls are simulated separately.")
         first = [Strong(" ".join(self.text.sentences())), *self._how_to_check()]
@@ -127,7 +129,7 @@ class RecommendationReport(Report):
     def _more_trials(self) -> list[Item]:
         """Return the command or the call that adds the trials which may settle the caveats."""
         trials = self.recommendation.trials_to_settle
-        if trials is None:
+        if trials is None or self.recommendation.is_unfinished:
             return []
         path = self.recommendation.result._store.path
         if is_command() and "sweep" in self.command[:2] and (path == MEMORY or self._code_names):
@@ -263,8 +265,9 @@ class RecommendationReport(Report):
         from ..plots.sweep_columns import Marks
 
         recommendation = self.recommendation
+        failing = recommendation.points[~recommendation.decision.qualifies].ravel().tolist()
         if recommendation.winner is None:
-            return Marks()
+            return Marks(failing=failing)
         meaning = self.text.subject
         if self.text.is_compromise and self.text.is_time:
             loss = slowdown_text(recommendation.regret(recommendation.winner))
@@ -277,7 +280,7 @@ class RecommendationReport(Report):
             if recommendation.qualifies(row)
         ]
         tied = recommendation.points[tied_rows].ravel().tolist()
-        return Marks([worst, *points], tied, meaning)
+        return Marks([worst, *points], tied, meaning, failing)
 
     def _configurations_figure(self, facts_text: str) -> Figure:
         from ..plots.configurations import Labels, draw_configurations

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import cached_property
 
 import numpy as np
@@ -48,13 +48,18 @@ _WHY_LEFT_OUT = {
 
 
 class Caveats:
-    """The sentences that follow one recommendation."""
+    """The sentences that follow one recommendation.
+
+    Attributes:
+        negligible_keys: The keys that the report shows to have no effect on the metric.
+    """
 
     def __init__(self, text: RecommendationText) -> None:
         self.recommendation = text.recommendation
         self.decision = text.decision
         self.names = text.names
         self.first = text.first
+        self.negligible_keys: Collection[str] = ()
         self.is_time = text.is_time
         self.subject = text.subject
         self._better = "faster" if text.is_time else "better"
@@ -98,7 +103,15 @@ class Caveats:
         if self.rejected.gap is None:
             return []
         key, low, high = self.rejected.gap
-        return [f"Try {short_name(key)} between {value_text(low)} and {value_text(high)}."]
+        ends = joined([value_text(end, key=key) for end in (low, high)])
+        return [f"Try {short_name(key)} between {ends}."]
+
+    @property
+    def suggested_keys(self) -> list[str]:
+        """The keys that `next_sweep` suggests changing, whatever their effect on the metric."""
+        if lacks_stability(self.recommendation):
+            return [key for key, _, _ in safer_extensions(self.recommendation)]
+        return [self.rejected.gap[0]] if self.rejected and self.rejected.gap else []
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
@@ -106,7 +119,11 @@ class Caveats:
         if recommendation.unchecked or recommendation.spike_run:
             return []
         edges = open_edges(recommendation).items()
-        values = [f"a {_DIRECTIONS[end]} {short_name(key)}" for key, end in edges]
+        values = [
+            f"a {_DIRECTIONS[end]} {short_name(key)}"
+            for key, end in edges
+            if key not in self.negligible_keys
+        ]
         if not values:
             return []
         if recommendation.winner is None:
@@ -118,7 +135,7 @@ class Caveats:
         if not extensions:
             return "Try a longer election timeout."
         phrases = [
-            f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example)}"
+            f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example, key=key)}"
             for key, end, example in extensions
             if example is not None
         ]

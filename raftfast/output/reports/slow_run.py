@@ -38,7 +38,7 @@ def _reasons(diagnosis: Diagnosis) -> list[str]:
 
 def _obstacle_text(obstacle: Obstacle) -> str:
     if obstacle.shortcut == "lanes":
-        return f"{obstacle.suspect} turns off the lanes, which compute several elections at once"
+        return f"{obstacle.suspect} prevents raftfast from computing several elections at once"
     return f"{obstacle.suspect} turns off heartbeat skipping"
 
 

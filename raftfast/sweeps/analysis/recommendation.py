@@ -102,6 +102,7 @@ class SweepRecommendation(Displayed):
         spike_run: The winner's search for latency spikes, unless it was conclusive or not needed.
         is_unfinished: Whether some of the points in question are not finished.
         omits_slow_writes: Whether an earlier release left slow writes out of the stall metrics.
+        trial_s: The time to add one trial to every point, or 0 if it is unknown.
     """
 
     _ATTRIBUTES = "setting, rows()"
@@ -136,6 +137,7 @@ class SweepRecommendation(Displayed):
     spike_run: SpikeRun | None
     is_unfinished: bool
     omits_slow_writes: bool
+    trial_s: float = 0.0
 
     def __repr__(self) -> str:
         return f"<SweepRecommendation {self.setting}>"

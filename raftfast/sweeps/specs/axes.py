@@ -213,7 +213,8 @@ def check_key(key: str, at: Origin) -> None:
     # The dots in the name of a setting or of a field do not separate tables.
     is_one_name = key in settings.known() or whole == EVENTS
     with at.blamed():
-        flatten({key: None} if is_one_name else nested({key: None}), at.source)
+        # With a number as its value, the error also says how to name a strategy's parameter.
+        flatten({key: 0} if is_one_name else nested({key: 0}), at.source)
     if whole not in (*DISTRIBUTIONS, EVENTS) and not settings.is_setting(whole):
         raise at.error(f"unknown key; {whole} has no parts")
 

@@ -150,7 +150,7 @@ class SharedTables:
         return [column for column in self._columns if not names.isdisjoint(self._names(column.key))]
 
     def _names(self, key: str) -> set[str]:
-        """Return the names under which `DEFAULT_CHECK_FILE` may refer to a key.
+        """Return the names under which `CHECKS` may refer to a key.
 
         The names include "under" if the key affects a built-in scenario, and thus every table. A
         setting or a strategy can set times in both [timeouts] and [protocol].

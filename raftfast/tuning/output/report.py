@@ -12,6 +12,7 @@ from ..._util.toml import inline
 from ..._util.wording import counted, time
 from ...output.reports.document import Document, Figure, Item, Lines, Report, Strong, Table
 from ...output.reports.rates import downtime_text, rate_text, yearly_rate_text
+from ...scenarios.notation import as_typed
 from ..clusters.cluster_data import ClusterData, changes
 from ..findings import Finding
 from ..places import PROFILES
@@ -165,7 +166,7 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     rows = []
     for option in advice.options:
         expected = option.expectation
-        cells = [inline(option.settings[name]) for name in varied]
+        cells = [as_typed(name, option.settings[name]) for name in varied]
         cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
         cells += [rate_text(expected.needless_per_month)] if advice.has_rates else []
         cells += [downtime_text(expected.outage_ms_per_month)] if shows_outage else []

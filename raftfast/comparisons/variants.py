@@ -294,7 +294,7 @@ def full_reference(reference: str, names: Sequence[str]) -> str:
     single_key_names = [name for name in names if ", " not in name]
     # The added "=" lets a name without a key, such as that of a strategy, match too.
     matches = [name for name in single_key_names if f"={name}".endswith(ending)]
-    for name in single_key_names:
+    for name in names:
         name_key, _, text = name.partition("=")
         is_label = value_label(name_key, text) == value and full_key(key) in ("", name_key)
         if is_label and name not in matches:

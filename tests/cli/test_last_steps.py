@@ -82,13 +82,14 @@ def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
     assert "To add trials" not in said("compare part.db --by election.low")
 
 
-def test_the_time_of_more_trials_follows_the_pace_so_far():
+def test_the_time_of_more_trials_follows_the_pace_so_far(monkeypatch):
+    monkeypatch.setattr("raftfast._util.pace._SHORT_S", 20)
     asides = [Pace(trial_s).aside(1000) for trial_s in (0, 0.001, 0.2)]
     assert asides == ["", " (in seconds)", " (in up to 3 min 20 s)"]
 
 
 def test_a_report_does_not_suggest_a_key_that_it_calls_unimportant():
-    keys = "-L election.low=1000,2000 -L heartbeat=20,25 -n 4000 -j 1"
+    keys = "-L election.low=1000,2000 -L heartbeat=50,51,52 -n 4000 -j 1"
     assert "heartbeat_ms, which may be" in said(f"sweep --scenario leader-crash {keys} -o r.db")
     said("top r.db --report r.html")
     text = Path("r.html").read_text("utf-8")

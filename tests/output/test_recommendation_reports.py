@@ -285,7 +285,7 @@ def test_the_printed_command_settles_a_tie(folder, file):
     text = printed(folder, f"{SWEEP} -L election-timeout=1000,1100 -n 30 {file}")
     assert "The configuration election-timeout = 1100 may be as good" in words(text)
     for _ in range(4):
-        command = re.search(r"settle this:\n((?: .*\n)+)", text.replace("settle\n", "settle "))
+        command = re.search(r"settle\sthis\s\(in\sseconds\):\n((?: .*\n)+)", text)
         if command:
             text = printed(folder, f"{command[1].replace(chr(92), '')} -j 1".strip())
     assert "may be as good" not in words(text)
@@ -347,4 +347,4 @@ def test_the_fault_is_called_scenario_in_frames_rows_and_a_dry_run(folder, fault
         assert frame["scenario"].tolist() == frame["under"].tolist() == list(result["scenario"])
         for row in (*result.top(), *result.top("unavailable_ms.mean"), *result.top(per="scenario")):
             assert dict(row)["scenario"] == row["under"]
-    assert 'scenario = "partition-heal"' in printed(folder, f"{SWEEP} {FAULTS} -n 2 --dry-run")
+    assert "scenario = partition-heal" in printed(folder, f"{SWEEP} {FAULTS} -n 2 --dry-run")

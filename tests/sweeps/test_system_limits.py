@@ -60,7 +60,7 @@ def test_the_winner_meets_each_limit_or_has_its_sentence(name, by_setting, facto
     values = sorted({max(1, round(factor * default)) for factor in factors})
     values = [value for value in values if is_valid(name, key, value)]
     if len(values) < 2:  # Another setting would have to grow too.
-        values = [default, round(0.9 * default)]
+        values = [default, round(0.9 * default) if default > 9 else default + 1]
     recommendation, text = recommended(name, {key: values}, nodes=3, limit=1e8)
     found = problems(Scenario.of(name, nodes=3, **recommendation.setting))
     first_paragraph = " ".join(str(recommendation).split("\n\n")[0].split())
@@ -179,7 +179,7 @@ def test_slow_writes_make_a_configuration_unstable():
         ("etcd", {"persist_ms": {"pareto": [5, 2]}, "writes_per_s": 5}),
         (
             "etcd-3.4",
-            {"persist_ms": {"mixture": [[0.99998, 5], [0.00002, "1s..3s"]]}},
+            {"persist_ms": {"mixture": [[0.99998, 5], [0.00002, {"uniform": [1000, 3000]}]]}},
         ),
         ("k3s", {"election-timeout": 1000, "heartbeat-interval": 200}),
         ("kafka", {"controller.quorum.fetch.timeout.ms": 1000}),

@@ -19,7 +19,7 @@ from ..places import PROFILES
 from ..recommendation import Option, Recommendation
 from .findings import describe_leader_changes, diagnosis, open_questions
 from .headline import headline, observed_period
-from .remarks import check_command, current_settings, describe_evidence, remarks
+from .remarks import check_command, current_settings, describe_evidence, problem_notes, remarks
 
 _NAME_MAX = 30
 """The table uses a shorter heading once the setting names total this many characters."""
@@ -67,7 +67,7 @@ class TuningReport(Report):
             notes += describe_evidence(advice, data)
             notes += data.notes
             notes += open_questions(data)
-        notes.append(current_settings(advice))
+        notes += [current_settings(advice), *problem_notes(advice)]
         leader_changes = None
         if data and describe_leader_changes(data):
             leader_changes = changes(data.elections)

@@ -64,7 +64,8 @@ def problem_texts(found: Mapping[str, list[Problem]]) -> list[str]:
 
 def _drawn_ms(scenario: Simulated) -> float:
     """Return the shortest of a few timeouts from a formula or from code, or else inf."""
-    if not has_custom_timeouts(scenario.timeouts):
+    # With a polling loop, a timer's deadline is the loop's next visit, and not its timeout.
+    if not has_custom_timeouts(scenario.timeouts) or scenario.timeouts.polled_by == "loop":
         return math.inf
     if is_known_to_repeat(scenario):
         return _shortest_ms(scenario, _TRIALS)

@@ -209,6 +209,7 @@ def as_events(text):
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("failure", [*FAILURES.values(), f"{STORE}FAIL\tkv/raft [build failed]\n"])
 @pytest.mark.parametrize("form", [str, as_events])
 @pytest.mark.parametrize("tab_size", [1, 4, 8])
@@ -323,6 +324,7 @@ def test_a_scenario_and_a_benchmark_can_confirm_an_ambiguous_heading():
         check(**options)
 
 
+@pytest.mark.sampled
 @pytest.mark.follows("and add --unit s if its heading is ambiguous")
 @pytest.mark.parametrize("form", ["csv", "records", "lists"])
 def test_an_ambiguous_column_is_not_passed_over_in_silence(form):

@@ -241,6 +241,7 @@ def tables(heading):
     yield "a.txt", "".join(f"BenchmarkA 9 {value} {heading}\n" for value in VALUES)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("heading", RATES.split())
 @pytest.mark.parametrize("options", [{}, {"unit": "ms"}])
 def test_a_rate_is_never_read_as_a_time(heading, options):

@@ -103,6 +103,7 @@ def test_a_baseline_stores_the_distribution_of_its_run(here: Folder) -> None:
         np.testing.assert_allclose(np.sort(saved[name]), np.sort(values), rtol=5e-4)
 
 
+@pytest.mark.slow
 def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
     here: Folder,
 ) -> None:
@@ -120,6 +121,7 @@ def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
         assert ("breached: election_ms.mean" in done.err) is (code == 3)
 
 
+@pytest.mark.slow
 def test_the_wildcard_threshold_skips_a_metric_that_is_off(here: Folder) -> None:
     here.save()
     text = LAN + 'network.loss = 0.05\n[scenario.thresholds]\n"*" = "+-1%"\n'
@@ -171,6 +173,7 @@ def test_a_threshold_of_a_missing_metric_keeps_the_defaults(here: Folder) -> Non
     assert "scenario lan: breached: " in done.err
 
 
+@pytest.mark.slow
 def test_throughput_is_advice_unless_a_threshold_says_otherwise(here: Folder) -> None:
     here.save()
     document = json.loads((here.path / "b.json").read_text(encoding="utf-8"))
@@ -243,6 +246,7 @@ NOT_COMPARABLE = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", NOT_COMPARABLE)
 def test_an_incomparable_baseline_is_exit_code_4_with_advice(here: Folder, case: str) -> None:
     more, arguments, says = NOT_COMPARABLE[case]

@@ -152,6 +152,7 @@ def test_junit_has_a_case_per_threshold(here: Folder) -> None:
     assert suite.get("skipped") == "2"
 
 
+@pytest.mark.slow
 def test_junit_calls_a_violation_of_safety_an_error(here: Folder) -> None:
     here.write(LAN + "cluster.nodes = 4\ncluster.quorum = 2\n")
     assert here.check("--save", "b.json", "--junit", "j.xml").code == 1
@@ -183,6 +184,7 @@ def test_github_gets_a_summary_and_an_annotation_at_the_changed_key(
     assert summary.endswith("\n\n")
 
 
+@pytest.mark.slow
 def test_github_gets_at_most_ten_annotations(here: Folder) -> None:
     again = "".join(
         f"[[scenario]]\nname = 'lan {i}'\npreset = 'paper'\n[scenario.thresholds]\n"
@@ -206,6 +208,7 @@ heartbeat-interval = 100
 """
 
 
+@pytest.mark.slow
 def test_a_change_of_a_shared_file_is_one_cause(here: Folder) -> None:
     text = "trials = 300\n" + "".join(
         f"[[scenario]]\nname = '{name}'\nfile = 'cluster.toml'\nnetwork.latency_ms = {ms}\n"
@@ -250,6 +253,7 @@ WRONG = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", WRONG)
 def test_invalid_input_and_stale_baselines_are_annotated_at_their_line(
     here: Folder, case: str
@@ -311,6 +315,7 @@ def test_nothing_is_annotated_where_nothing_changed(here: Folder) -> None:
 # The files to begin with.
 
 
+@pytest.mark.slow
 def test_the_template_is_a_check(here: Folder) -> None:
     assert main(["init", "--check"]) == 0
     assert (here.path / "raftfast.toml").read_text(encoding="utf-8") == checklist.template()
@@ -347,6 +352,7 @@ def test_the_template_finds_a_mistake_in_each_scenario(here: Folder) -> None:
         ]
 
 
+@pytest.mark.slow
 def test_a_new_baseline_does_not_hide_half_the_timeout(here: Folder) -> None:
     here.write(checklist.template().replace(TIMEOUT, "election-timeout = 500"))
     assert here.check("-n", 300, "--save", "b.json").code == 3

@@ -24,6 +24,7 @@ def test_unchanged_elections_rarely_breach_a_threshold(shape, sizes):
     assert breaches(shape, sizes, 1, 120)["any"] <= 0.05
 
 
+@pytest.mark.slow
 def test_polled_times_rarely_show_false_steps():
     assert false_steps("polled", (100,), 5, 60) <= 0.05
 

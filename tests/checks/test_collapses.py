@@ -61,6 +61,7 @@ def test_no_relative_limit_holds_while_failures_multiply(metric, loss, limit_ms)
     assert not verdict and verdict.results[0].status != "ok"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("column", ["election_ms", "unavailable_ms", "longest_outage_ms"])
 def test_censored_trials_miss_a_deadline_at_their_limit_also_in_histograms(column):
     keys = {"n": 300, "limit": 400, "thresholds": f"{column}.over_400ms<=+5%"}
@@ -116,6 +117,7 @@ def test_history_leads_with_a_collapse(metric):
     assert " rose " in str(raftfast.history("1.json", "3.json", metrics=metric)).split("\n\n")[1]
 
 
+@pytest.mark.slow
 def test_history_does_not_mistake_a_shorter_time_limit_for_an_improvement():
     for limit_ms in 400, 165:
         raftfast.check("default", n=500, limit=limit_ms, save=f"{limit_ms}.json")

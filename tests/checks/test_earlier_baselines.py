@@ -32,6 +32,7 @@ def saved_by(version):
     Path("b.json").write_text(json.dumps(baseline), "utf-8")
 
 
+@pytest.mark.slow
 def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     mongodb = CUT.replace("etcd-3.5", "mongodb")
     here.save(f"{mongodb}protocol.check_quorum = false")
@@ -47,6 +48,7 @@ def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     assert here.check("--against", "b.json", "--allow-changed").code == 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("version", "metric", "is_named"),
     [

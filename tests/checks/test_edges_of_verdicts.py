@@ -56,6 +56,7 @@ def test_no_rate_of_incidents_can_be_checked_against_a_baseline_that_always_had_
     assert [row["status"] for row in rows if row["metric"] == "rate.unplanned"] == ["unchecked"]
 
 
+@pytest.mark.slow
 def test_a_metric_that_is_off_is_not_judged_by_the_limit_on_all_others():
     raftfast.check("paper", save="old.json", trials=500)
     changed = {"against": "old.json", "allow_changed": True, "trials": 500, "latency": 20}

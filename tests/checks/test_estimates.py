@@ -97,6 +97,7 @@ def test_the_time_limit_is_the_lower_bound_of_a_censored_quantile() -> None:
     assert estimated("followed_ms.p50", hopeless).value is None
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("paired", [True, False])
 def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:

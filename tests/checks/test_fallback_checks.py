@@ -46,6 +46,7 @@ def fallback_breaches(verdict):
     return [result.metric for result in verdict.breaches if "every check" in result.threshold.text]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("thresholds", "metrics"),
     [
@@ -61,6 +62,7 @@ def test_a_cluster_without_a_leader_fails_unless_the_user_allows_it(thresholds, 
     assert [breach.metric for breach in verdict.breaches] == metrics
 
 
+@pytest.mark.slow
 def test_a_scenario_may_be_meant_to_have_no_leader():
     dead = {"limit_ms": 3000, "loss": 1}
     assert check("etcd", trials=9, save="b.json", **dead)
@@ -75,6 +77,7 @@ def test_a_shorter_time_limit_is_no_rise_in_failures():
     assert fallback_breaches(simulated({}, {"limit_ms": 1200, "scale": 1.3}, trials=100))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("failures", "thresholds", "code"),
     [(7, (), 0), (8, (), 3), (8, ("rate.censored <= +0.001",), 0), (8, ("rate.censored off",), 0)],
@@ -246,6 +249,7 @@ class RefusesAll(Rules):
         me.refuse()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["partition-heal", "rejoin", "deaf"])
 @pytest.mark.parametrize(
     ("threshold", "code"),
@@ -263,6 +267,7 @@ def test_a_collapse_in_a_minority_of_the_trials_fails(fault, threshold, code):
     assert check("etcd", seed=2, **options).exit_code == 0
 
 
+@pytest.mark.slow
 def test_a_mean_that_stays_below_the_election_timeout_may_double():
     def cut(for_ms):
         event = {"do": "isolate", "who": [0, 1], "at_ms": 1000, "for_ms": for_ms}

@@ -99,6 +99,7 @@ def stated(name, runs, commit="a", is_dirty=False, processor="P"):
     return name
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(len(THRESHOLDS)))
 @pytest.mark.parametrize("origin", [{"commit": "b"}, {"is_dirty": True}, {"processor": "Q"}])
 def test_a_run_of_another_origin_never_masks_a_breach(seed, origin):

@@ -125,6 +125,7 @@ def test_history_rejects_an_untracked_baseline(creeping, tmp_path):
         assert done.returncode == 2 and "git does not track this file" in done.stderr
 
 
+@pytest.mark.slow
 def test_history_reads_the_baselines_of_all_releases(tmp_path):
     files = []
     for packed in sorted((Path(__file__).parents[1] / "released").glob("*/baseline.json.gz")):

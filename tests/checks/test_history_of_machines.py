@@ -139,6 +139,7 @@ def test_random_processors_hide_no_doubling_and_cause_no_step(rounds):
     assert false_steps <= 1 and found >= 16
 
 
+@pytest.mark.slow
 def test_the_text_begins_with_the_largest_lasting_regression_and_counts_the_rest():
     factors = {f"Item{i}": [1, 1, 1, 9, 9, 9, 1, 1, 1, 3, 3, 3, 1, 1, 1] for i in range(30)}
     factors |= {"Small": [1] * 3 + [1.5] * 12, "Large": doubling(12, 15)}
@@ -152,6 +153,7 @@ def test_the_text_begins_with_the_largest_lasting_regression_and_counts_the_rest
     assert len(done.stderr.splitlines()) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.follows("--format md shows them")
 def test_markdown_has_every_benchmark():
     paths = go_history("AAA", {f"Item{i}": [1, 1, 1] for i in range(21)})

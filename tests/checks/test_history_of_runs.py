@@ -187,6 +187,7 @@ def formats(*words):
     return output("table"), json.loads(output("json"))["trends"][0], marked
 
 
+@pytest.mark.slow
 def test_more_failures_are_no_step_of_a_mean_that_stays_level():
     for number, failures in enumerate([20, 20, 60, 60]):
         times_ms = np.linspace(1000, 1100 + number, 400)

@@ -119,6 +119,7 @@ def least_of(estimate):
     return getattr(estimate, "at_least", None) if estimate.value is None else estimate.value
 
 
+@pytest.mark.sampled
 @each_seed
 def test_worse_simulated_elections_lower_no_percentile_and_mask_no_breach(rng, seed, monkeypatch):
     keys = limited(draw_keys(rng, seed), pick(rng, 230, 400, 4000))
@@ -136,6 +137,7 @@ def test_worse_simulated_elections_lower_no_percentile_and_mask_no_breach(rng, s
     assert_no_breach_is_masked(*verdicts)
 
 
+@pytest.mark.sampled
 @each_seed
 def test_worse_measured_elections_lower_no_percentile_and_mask_no_breach(rng):
     shape, sizes = draw_shape(rng), rng.choice([4, 8, 19, 30, 100], 2)
@@ -160,6 +162,7 @@ def metrics_of(column):
     return [f"{column}.{x}" for x in STATISTICS if "_ms" in column or not x.startswith("over")]
 
 
+@pytest.mark.sampled
 @each_seed
 def test_a_shorter_limit_makes_no_simulated_value_wrong(rng, seed):
     keys = draw_keys(rng, seed)
@@ -222,6 +225,7 @@ def assert_agree(reported, metrics, allowed):
             assert_within(value, low, high)
 
 
+@pytest.mark.sampled
 @each_seed
 def test_simulated_trials_have_the_same_values_in_every_command(rng, seed):
     keys = limited(draw_keys(rng, seed), pick(rng, 171, 230, 400, 4000))
@@ -254,6 +258,7 @@ def test_simulated_trials_have_the_same_values_in_every_command(rng, seed):
     assert_agree(reported, metrics, allowed)
 
 
+@pytest.mark.sampled
 @each_seed
 def test_measured_times_have_the_same_values_in_every_command(rng):
     """A mean counts a failure as the longest time of all sides, so the first side has that time."""
@@ -290,6 +295,7 @@ def draw_contested_keys(rng, seed):
     return {**keys, "latency": pick(rng, 20, "30..90ms"), "stop.on": rule, "seed": seed + 1}
 
 
+@pytest.mark.sampled
 @each_seed
 def test_the_bounds_of_a_rate_contain_the_rate_without_a_limit(rng, seed):
     keys = draw_contested_keys(rng, seed)
@@ -307,6 +313,7 @@ def test_the_bounds_of_a_rate_contain_the_rate_without_a_limit(rng, seed):
                 assert not points.ranked(metric, where=condition), condition
 
 
+@pytest.mark.sampled
 @each_seed
 def test_censored_trials_show_no_difference_in_a_rate_that_is_not_there(rng, seed):
     keys = draw_contested_keys(rng, seed)
@@ -330,6 +337,7 @@ def test_a_few_censored_trials_hide_no_rate():
         assert cut.estimate(metric).value == pytest.approx(whole.estimate(metric).value, abs=6e-4)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("metric", RATES)
 def test_a_limit_on_a_rate_does_not_hold_without_any_leader(tmp_path, untimed_checks, metric):
     keys = {"trials": 200, "limit_ms": 1500}
@@ -346,6 +354,7 @@ def test_endless_split_votes_breach_a_limit_on_split_votes(untimed_checks):
     assert [x.metric for x in verdict.breaches] == ["rate.split_first_term", "rate.censored"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rule", RULES)
 def test_a_point_that_never_elects_a_leader_comes_last(rule):
     keys = {"stop.on": rule, "latency": 30, "trials": 200}

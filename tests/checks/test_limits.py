@@ -236,6 +236,7 @@ def gate(row, baselines):
     return Gate(row, baselines)
 
 
+@pytest.mark.sampled
 @rows(is_strict=False)
 def test_a_limit_holds_and_is_breached_at_its_edges(gate, row):
     passes, fails = Decimal(row.passes), Decimal(row.fails)
@@ -247,6 +248,7 @@ def test_a_limit_holds_and_is_breached_at_its_edges(gate, row):
         assert code == 0 or "default" in row.mode  # Another default may be breached first.
 
 
+@pytest.mark.sampled
 @rows(is_strict=True)
 def test_strict_fails_at_the_first_input_that_could_hide_a_regression(gate, row):
     passes, fails = Decimal(row.passes), Decimal(row.fails)

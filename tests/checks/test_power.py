@@ -54,6 +54,7 @@ def test_five_rounds_that_are_all_slower_breach_unless_the_limit_allows_it():
     assert checked(FIVE, slow, thresholds={"election_ms.mean": "<= +200%"})
 
 
+@pytest.mark.slow
 def test_five_rounds_that_are_slower_by_half_breach_among_many_benchmarks():
     before = {f"b{i}": FIVE for i in range(30)}
     assert not checked(before, before | {"b7": [2490, 91219, 4258, 3444, 4681]})
@@ -130,6 +131,7 @@ def code(*words):
     return main(["check", "-q", *words])
 
 
+@pytest.mark.slow
 def test_a_preset_can_be_checked_without_a_file():
     words = ["etcd", "-n", "50", "--threshold", "p50 <= 2s", "--strict"]
     assert (code(*words), code(*words, "-p", "election-timeout=5000")) == (0, 3)
@@ -148,6 +150,7 @@ def test_a_threshold_option_adds_to_the_thresholds_for_measured_times():
     assert code(*words) == 3
 
 
+@pytest.mark.slow
 def test_a_plain_function_is_checked_as_a_strategy():
     raftfast.check("paper", trials=50, strategy=lambda draw: draw.uniform_ms, save="b.json")
     options = {"trials": 50, "against": "b.json", "allow_changed": True}

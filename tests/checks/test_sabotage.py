@@ -20,6 +20,7 @@ def sample(cells, size):
     return [*of_each.values(), *shuffled[: max(0, examples(size) - len(of_each))]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", SIZES)
 @needs_git
 def test_a_damaged_input_does_not_pass(size):

@@ -107,6 +107,7 @@ def test_an_invalid_threshold_is_rejected_with_its_metric(case: str) -> None:
     assert "\n" not in message
 
 
+@pytest.mark.slow
 @given(st.from_regex(r"(<=|>=|\+-) ?[+-]?[0-9.e_]{1,3}%?", fullmatch=True) | st.text(max_size=12))
 @example("<= +5%")
 @example("+-1%")

@@ -50,6 +50,7 @@ def test_help_imports_nothing_heavy(arguments: list[str]) -> None:
     assert modules.isdisjoint(HEAVY)
 
 
+@pytest.mark.slow
 @pytest.mark.posix("getrusage")
 def test_help_is_fast() -> None:
     import resource
@@ -457,6 +458,7 @@ def test_live_scales_the_heartbeat_with_the_timeouts(
     assert _live_call(monkeypatch, *arguments)[0].timeouts.heartbeat_ms == wanted_ms
 
 
+@pytest.mark.slow
 def test_live_ends_after_the_given_time() -> None:
     begun = time.monotonic()
     done = raftfast("live", "--for", "700ms", "-p", "timeouts.election_ms=[100, 200]")

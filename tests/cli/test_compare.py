@@ -308,6 +308,7 @@ def two_files(here: Path) -> list[str]:
     return ["before.csv", "after.csv"]
 
 
+@pytest.mark.slow
 def test_two_files_of_measured_elections_can_be_compared(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
@@ -490,6 +491,7 @@ def test_a_metric_without_a_description_appears_only_in_the_table(here, capsys):
     assert "against etcd-3.4: ." not in out
 
 
+@pytest.mark.slow
 def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
     same = compare(capsys, "-L", "stop.limit_ms=9000,20000", "-n", "400")
     assert "give identical results" in same

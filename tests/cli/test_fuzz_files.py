@@ -185,7 +185,7 @@ def test_mutated_check_files_are_read_or_rejected_cleanly(
     fuzz(tmp_path / name, content, "check", *arguments, *options, count=4)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "arguments"),
     [

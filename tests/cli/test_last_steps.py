@@ -88,6 +88,7 @@ def test_the_time_of_more_trials_follows_the_pace_so_far(monkeypatch):
     assert asides == ["", " (in seconds)", " (in up to 3 min 20 s)"]
 
 
+@pytest.mark.slow
 def test_a_report_does_not_suggest_a_key_that_it_calls_unimportant():
     keys = "-L election.low=1000,2000 -L heartbeat=50,51,52 -n 4000 -j 1"
     assert "heartbeat_ms, which may be" in said(f"sweep --scenario leader-crash {keys} -o r.db")

@@ -41,6 +41,7 @@ def test_presets_lists_each_with_its_whole_summary() -> None:
         assert "".join(preset.describe(name).summary.split()) in "".join(text.split())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 def test_a_preset_is_shown_as_a_valid_file(name: str, tmp_path: Path) -> None:
     path = tmp_path / "shown.toml"

@@ -237,6 +237,7 @@ def test_a_name_that_cannot_be_shown_is_escaped() -> None:
 # Violations.
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", ["table", "json", "csv", "md"])
 def test_a_violation_is_reported_and_exits_1(form: str) -> None:
     done = raftfast("run", "-n", "50", "-s", "3", "--format", form, *UNSAFE)

@@ -142,7 +142,8 @@ def swept(tmp_path_factory: pytest.TempPathFactory) -> str:
     """A results file with 16 points."""
     out = str(tmp_path_factory.mktemp("top") / "results.db")
     varied = ("-L", "cluster.nodes=11,3,10,9", "-L", "timeouts.election_ms=[1000,2000],[150,300]")
-    done = raftfast("sweep", *varied, "-L", "network.loss=0,0.2", "-n", "100", "-q", "-o", out)
+    options = ("-n", "100", "-q", "--json", "-o", out)  # JSON needs no stability checks.
+    done = raftfast("sweep", *varied, "-L", "network.loss=0,0.2", *options)
     assert done.returncode == 0, done.stderr
     return out
 
@@ -231,6 +232,7 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("condition", "says"),
     [

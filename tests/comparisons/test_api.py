@@ -185,6 +185,7 @@ def test_an_undecided_comparison_stops_at_the_maximum_trial_count():
     assert not found.is_settled
 
 
+@pytest.mark.slow
 def test_repeated_looks_share_the_significance_level():
     """L looks: p_corrected is L times as large, and p < .05 / L exactly if the interval
     excludes zero."""
@@ -204,6 +205,7 @@ def test_repeated_looks_share_the_significance_level():
         assert row.p_corrected == pytest.approx(min(1.0, 7 * row.p))
 
 
+@pytest.mark.slow
 def test_looking_many_times_raises_no_more_false_alarms_than_looking_once():
     """A scenario is compared with itself, with another seed, at up to five numbers of trials. At
     most 33 of 400 may differ: 5 % and 3 standard errors. Looks at 5 % each exceed that."""

@@ -46,6 +46,7 @@ def test_a_difference_is_the_mean_over_all_groups(compared: tuple[Path, Compared
     assert row.p < 1e-3
 
 
+@pytest.mark.slow
 def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) -> None:
     path, found = compared
     lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
@@ -59,6 +60,7 @@ def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) ->
     assert {row["name"] for row in means} == {"[100, 130]"}
 
 
+@pytest.mark.slow
 def test_many_groups_have_only_their_averages() -> None:
     """Otherwise, the tables of the groups push them out of sight."""
     keys = {**SPEC["sweep"], "network.loss": [0.0, 0.1, 0.2, 0.3, 0.4]}

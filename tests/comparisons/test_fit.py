@@ -277,6 +277,7 @@ def test_p99_has_limits_only_where_the_data_give_them(size, known):
     assert [end is not None for end in p99.ratio_ci95] == [known, known]
 
 
+@pytest.mark.slow
 def test_the_median_of_300_elections_mostly_shows_a_slowdown_of_eight_per_cent():
     rng, draw = np.random.default_rng(2), ELECTIONS["lognormal"]
     pairs = ((elections(draw(rng, 300)), elections(1.08 * draw(rng, 300))) for _ in range(300))

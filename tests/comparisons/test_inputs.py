@@ -33,6 +33,7 @@ def files(tmp_path, monkeypatch):
     Path("mine.py").write_text("def late(draw):\n    return draw.uniform_ms + 50", "utf-8")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("words", "options"),
     [
@@ -55,6 +56,7 @@ def test_python_and_the_command_describe_measured_times_identically(capsys, word
     assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("words", "names"),
     [

@@ -63,6 +63,7 @@ def test_a_cold_start_is_compared_in_the_expected_metrics():
     ]
 
 
+@pytest.mark.slow
 def test_the_compared_metrics_depend_on_the_stop_rule():
     assert set(times("followed_ms")) <= set(by_metric(trials(FOLLOWED), trials(FOLLOWED, seed=2)))
     assert "followed_ms.p50" not in by_metric(trials(FOLLOWED), trials())
@@ -81,6 +82,7 @@ def test_compared_availability_equals_the_summary():
         assert value == pytest.approx(summary["rates"]["availability"]["value"], rel=1e-12)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("scenario", [{}, CENSORED, FOLLOWED])
 def test_compared_values_equal_the_summaries(scenario):
     rows = by_metric(trials(scenario), trials(scenario, seed=2))
@@ -220,6 +222,7 @@ def test_rows_are_strict_json(scenario, seed):
         assert list(entry)[:5] == ["metric", "reference", "value", "difference", "ci95"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("scenario", [{}, CENSORED, LASTING])
 @pytest.mark.parametrize("count", [1, 2, 3, 10])
 @pytest.mark.parametrize("seed", [1, 2])

@@ -92,6 +92,7 @@ def test_elections_without_a_leader_come_first(tmp_path):
     assert found["words"][0].startswith("1 of 121 measured elections had no leader, against 0 of")
 
 
+@pytest.mark.slow
 def test_a_delay_that_the_user_gave_stays_in_the_changed_scenario(tmp_path):
     times_ms = times_of("paper", 300, 5, **{"cluster.nodes": 3}) + 120
     found = verdict(tmp_path, times_ms, "paper", "-p", "measured.delay_ms=120", "-n", "2000")

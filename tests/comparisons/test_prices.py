@@ -39,6 +39,7 @@ def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
     assert found["fast"].beaten_by is found["slow"].beaten_by is None
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_a_side_is_dominated_if_neither_its_failover_nor_its_election_rate_is_better():
     late = {"timeouts": {"election_ms": [400, 600]}}
@@ -57,6 +58,7 @@ def test_scenarios_have_stalls_of_their_own():
         prices(FAST, SLOW, stalls="own")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
 def test_trade_offs_use_the_strategy_function_of_the_run(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)

@@ -28,6 +28,7 @@ def swept(tmp_path, spec=None, **options):
     return sweep(spec or SPEC, tmp_path / "results.db", executor="threads", jobs=2, **options)
 
 
+@pytest.mark.slow
 def test_groups_have_all_other_keys_in_common(tmp_path):
     with swept(tmp_path) as result:
         found = raftfast.compare(result, by="network.loss")
@@ -43,6 +44,7 @@ def test_groups_have_all_other_keys_in_common(tmp_path):
     assert [side.point for side in found.sides] == [0, 2, 4, 1, 3, 5, 6, 8, 10, 7, 9, 11]
 
 
+@pytest.mark.slow
 def test_the_reference_may_be_any_value(tmp_path):
     with swept(tmp_path) as result:
         by_text = raftfast.compare(result, by="timeouts.timer", reference="keep")
@@ -55,6 +57,7 @@ def test_the_reference_may_be_any_value(tmp_path):
     assert [pair.name for pair in by_value.pairs] == ["0.0", "0.3"] * 4
 
 
+@pytest.mark.slow
 def test_with_samples_points_of_one_seed_are_paired(tmp_path):
     with swept(tmp_path, samples=True) as result:
         found = raftfast.compare(result, by="network.loss", metrics=["election_ms", "rate"])
@@ -72,12 +75,14 @@ def test_with_samples_points_of_one_seed_are_paired(tmp_path):
         )
 
 
+@pytest.mark.slow
 def test_points_with_different_seeds_are_not_paired(tmp_path):
     spec = {**SPEC, "common_random_numbers": False}
     with swept(tmp_path, spec, samples=True) as result:
         assert not raftfast.compare(result, by="network.loss").paired
 
 
+@pytest.mark.slow
 def test_stored_distributions_and_samples_give_the_same_comparison(tmp_path):
     """Counts and rates are exact, times within 0.05 %; the order within a bin is lost."""
     with swept(tmp_path) as result:

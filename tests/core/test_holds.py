@@ -245,6 +245,7 @@ def assert_model_agrees(script):
     return covered
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "part", [slice(250), pytest.param(slice(250, None), marks=pytest.mark.slow)], ids=str
 )
@@ -265,6 +266,7 @@ ENDS = {"crash": "restart", "pause": "resume", "block": "unblock"}
 ENDS |= dict.fromkeys(("isolate", "partition", "slow"), "heal")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("do", ENDS)
 def test_for_ms_equals_an_explicit_end_before_the_events_of_that_moment(do):
     for seed in seeds(30):

@@ -195,6 +195,7 @@ def replay(script: str, engine: str) -> str:
     return "\n".join(lines) + "\n"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
 def test_servers_respond_as_the_script_records(path: Path, engine: str) -> None:
     script = path.read_text("utf-8")

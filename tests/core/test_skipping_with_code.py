@@ -102,6 +102,7 @@ def outcome(shortcut, config, seed):
     return found if "error" in found else {**found, "calls": set(calls)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "part", [slice(40), pytest.param(slice(40, None), marks=pytest.mark.slow)], ids=str
 )
@@ -130,6 +131,7 @@ KEEPERS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("keep", KEEPERS.values(), ids=KEEPERS)
 def test_a_draw_that_is_read_after_the_run_has_its_true_gap(keep, monkeypatch, engine):
     def keeping(draw):

@@ -53,7 +53,7 @@ def rows_of(path):
     ]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "habit", "keys"),
     [
@@ -218,6 +218,7 @@ def test_all_variants_get_the_same_schedule(tmp_path, monkeypatch):
     assert len({length_s for length_s in lengths_s["5"] if 5 <= length_s <= 15}) == 3
 
 
+@pytest.mark.slow
 def test_a_server_in_a_process_group_of_its_own_is_killed(tmp_path):
     start = f"sh -c 'timeout 600 \"$@\"; exit' sh {{python}} -S {SERVER} {{id}} 20 plain {{here}}"
     system = write_system(tmp_path, command=start, variables={})

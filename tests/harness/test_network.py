@@ -31,6 +31,7 @@ def listening(network, number):
     return server
 
 
+@pytest.mark.slow
 def test_a_link_has_its_latency_and_can_be_cut_alone():
     with closing(network_or_skip(3, (20, 20))) as network, listening(network, 2) as server:
         network.cut([(2, 1)])

@@ -144,6 +144,7 @@ def test_no_shift_ends_elections_before_the_crash(tmp_path, size):
     assert "p99" not in str(compared)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -160,6 +161,7 @@ def test_a_usual_report_fits_on_a_screen(tmp_path, line):
     assert (done.returncode, len(lines) <= 35, max(map(len, lines)) <= 80) == (0, True, True)
 
 
+@pytest.mark.slow
 def test_curves_of_different_orders_of_magnitude_get_a_logarithmic_axis():
     for other, scale in ({"loss": 1}, "log"), ({"nodes": 3}, "linear"):
         sides = {"a": raftfast.Scenario.of("paper"), "b": raftfast.Scenario.of("paper", **other)}
@@ -214,6 +216,7 @@ def test_a_faster_median_does_not_hide_a_slower_tail(every):
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(1, 9))
 def test_few_trials_show_neither_sameness_nor_a_winner(seed):
     # With 5 % loss, the true mean is 1.3 % longer.
@@ -302,6 +305,7 @@ def test_a_group_without_any_leader_does_not_dilute_an_average():
     assert "In 1 other group, all trials" in checked_text(compared)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_the_bound_of_a_search_is_not_called_an_optimum():
     line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
@@ -347,6 +351,7 @@ def test_failures_do_not_hide_a_slowdown_that_is_certain():
     assert "mean is 2.5 times as long, if each" in text
 
 
+@pytest.mark.slow
 def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
     others = ["braft", "nuraft", "pysyncobj", "openraft"]
     for first in ["jraft", "ratis"], ["ratis", "jraft"]:
@@ -377,12 +382,14 @@ def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     assert "\nescape has the shortest" in text and re.search(r"\nphi-accrual +[\d.]+ +\d", text)
 
 
+@pytest.mark.slow
 def test_no_downtime_is_shown_as_zero_and_not_as_unknown():
     sides = ["etcd-3.4", "etcd", "raft-rs", "nuraft", "kafka", "jraft"]
     text = checked_text(raftfast.compare(*sides, under="bridge", n=100))
     assert " - " not in text and " kafka 0.0 " in text
 
 
+@pytest.mark.slow
 def test_a_value_that_is_worse_elsewhere_is_not_called_the_best(tmp_path):
     sweep = "sweep ratis -L nodes=3,4,5 -L loss=0,0.2,0.6 -n 300 -j1 -o a.db"
     command(*sweep.split(), cwd=tmp_path)

@@ -170,6 +170,7 @@ def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_pa
     assert_fits(figures[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [3, 40])
 def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path, monkeypatch):
     figures = []

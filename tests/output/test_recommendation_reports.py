@@ -59,6 +59,7 @@ def stalls(folder):
         return printed(folder, f"{SWEEP} {TIMEOUTS} {FAULTS} {options}")
 
 
+@pytest.mark.slow
 def test_every_output_has_the_same_recommendation(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         worst_ms = result["unavailable_ms.mean"][4]
@@ -117,6 +118,7 @@ def distant(folder):
     return printed(folder, f"{SWEEP} {README} -o distant.db")
 
 
+@pytest.mark.slow
 def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, distant):
     with raftfast.SweepResult.open(folder / "distant.db") as result:
         in_python = [str(result), result._repr_html_(), str(result.recommend())]
@@ -152,6 +154,7 @@ def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, 
     assert "(2 of 4 configurations)" in printed(folder, "top distant.db -n 2")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -220,6 +223,7 @@ def printed_table(text):
     return [(mark, [float(ms) for ms in times], loss) for mark, *times, loss in rows]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("axes", "count"),
     [
@@ -246,6 +250,7 @@ def test_every_printed_regret_agrees_with_its_table(tmp_path, axes, count):
             assert f"at most {loss} slower" in words(text)
 
 
+@pytest.mark.slow
 def test_the_minimum_time_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
     note = "times count as at least 50.0 ms, a tenth of the shortest election timeout"
     line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,"
@@ -270,6 +275,7 @@ def test_if_no_configuration_qualifies_the_closest_is_named(folder, faults):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.follows("in `raftfast top`.")
 @pytest.mark.follows("--where in `raftfast top`")
 def test_a_single_condition_can_have_a_configuration_of_its_own(folder):
@@ -312,6 +318,7 @@ def test_more_trials_are_not_advised_for_stall_metrics(folder, stalls):
     assert "trials=" not in text
 
 
+@pytest.mark.slow
 def test_with_over_the_rows_are_configurations_in_all_formats(folder, faults):
     top = "top faults.db --over scenario -n 2"
     rows = json.loads(printed(folder, f"{top} --format json"))
@@ -332,6 +339,7 @@ def test_over_is_rejected_with_options_for_points(folder, faults, option):
     assert (done.returncode, "cannot be combined with --over" in done.stderr) == (2, True)
 
 
+@pytest.mark.slow
 def test_a_narrow_table_keeps_the_keys_and_the_worst_value(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
     axes = "-L election-timeout=1000,2000 -L heartbeat-interval=50,100 -P latency=1..9"

@@ -35,6 +35,7 @@ def test_a_range_of_one_tick_gets_the_warning_about_equal_timeouts(high_ms, is_f
     assert ("the same for every server" in said("run", "default", "-n5", *keys)) == is_fixed
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("words", [["run"], ["compare", "-Lnodes=3,5"]], ids=["run", "compare"])
 @pytest.mark.parametrize("timeout_ms", [1000, 50_000, 200_000])
 def test_a_limit_that_is_short_beside_the_timeouts_is_named(words, timeout_ms):
@@ -43,6 +44,7 @@ def test_a_limit_that_is_short_beside_the_timeouts_is_named(words, timeout_ms):
     assert "identical results" not in text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names()[::4])
 def test_no_interval_of_a_mean_begins_below_zero(name):
     summary = raftfast.run(name, 3).summary()
@@ -63,6 +65,7 @@ def test_a_rejected_value_is_not_suggested():
     Scenario.of("paper", event=[{**event, "groups": [["leader"]]}])
 
 
+@pytest.mark.slow
 def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_path):
     axes = ["-Lelection-timeout=300,500,1000,2000", "-Lheartbeat-interval=50,100", "-Lloss=0,1e-5"]
     path = str(tmp_path / "a.db")
@@ -70,6 +73,7 @@ def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_pat
     assert "you can ignore loss." in said("top", path, "--importance")
 
 
+@pytest.mark.slow
 def test_a_range_in_which_most_points_fail_is_not_shown(tmp_path):
     sample = '"election_ms.low" = { log = [100, 2000] }\nlatency_ms = { log = [1, 100] }'
     spec = f'trials = 50\n[base]\npreset = "paper"\n[sample]\npoints = 200\n[sample.keys]\n{sample}'

@@ -51,6 +51,7 @@ def read(text, **options):
     return [math.inf if math.isnan(x) else x for x in benchmarks(text, **options)[""].times_ms]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "column",
     [

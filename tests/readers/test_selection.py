@@ -117,6 +117,7 @@ def test_the_rows_of_other_groups_need_not_be_times(tmp_path, other, is_json):
         read(tmp_path, text, per="metric", column="metric=x")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rule", ["leader", "followed", "stable"])
 @pytest.mark.parametrize("keys", [{}, {"loss": 0.4, "limit": 900}, {"kind": "leader-crash"}])
 def test_a_file_of_samples_needs_no_column(tmp_path, rule, keys):

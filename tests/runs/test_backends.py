@@ -75,6 +75,7 @@ BUSY_DISKS = Scenario.from_dict(
 TINY_TICKS = Scenario.from_dict({"timeouts": {"tick_ms": 1e-6}, "node": {"drift_ppm": 1}})
 
 
+@pytest.mark.slow
 @settings(max_examples=EXAMPLES)
 @given(scenarios(large=False), st.integers(0, 2**64 - 1))
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
@@ -159,6 +160,7 @@ def test_a_reconfigured_worker_uses_lanes_only_without_duplicates():
         assert (worker.lanes is not None) == settles
 
 
+@pytest.mark.slow
 def test_workers_do_not_change_the_result(engine, monkeypatch):
     monkeypatch.setattr("raftfast.runs.batch._PROCESS_MIN_TRIALS", 1)  # Python needs processes.
     scenario = Scenario.from_dict({})

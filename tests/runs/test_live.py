@@ -17,6 +17,7 @@ from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick,
 # The real clock.
 
 
+@pytest.mark.slow
 def test_a_live_cluster_runs_in_real_time_without_busy_waiting() -> None:
     began, worked = time.monotonic(), time.thread_time()
     result, _ = run(quick(), None, 1.0, 0.2)

@@ -45,6 +45,7 @@ def scenario_of(name):
     return Scenario.from_dict({**SCENARIOS[name], "trials": TRIALS})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("is_wrong", [False, True], ids=["predicted", "mispredicted"])
 @pytest.mark.filterwarnings("ignore:a percentile lies outside")
@@ -85,6 +86,7 @@ def test_ctrl_c_reports_the_finished_trials(monkeypatch):
     assert (found["digest"], found["metrics"]) == (expected["digest"], expected["metrics"])
 
 
+@pytest.mark.slow
 def test_violations_are_found():
     restarts = [{"do": "crash", "who": "random", "every_ms": 20, "for_ms": 1}]
     keys = {"node.persistence": "none", "scenario.event": restarts, "timeouts.election_ms": [9, 30]}

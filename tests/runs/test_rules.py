@@ -158,6 +158,7 @@ def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
         assert raftfast.run(scenario, 20).digest == raftfast.run(baseline, 20).digest
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "strategy", [*all_strategies(), "150 + 9 * server + u", "mine = 150 + 9 * u"]
 )
@@ -286,6 +287,7 @@ def test_an_ignored_timeout_is_not_reported_as_a_timer_that_never_expired():
     assert timeline(trace_of(idle)).finding == "No leader within 140 ms: no server campaigned."
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", ["leader-crash", "rolling-restart"])
 @pytest.mark.parametrize("base", [object, TimedByState])
 def test_each_server_gets_a_copy_of_an_instance(under, base):
@@ -364,6 +366,7 @@ def test_ctrl_c_in_the_code_is_an_interrupt(method):
         raftfast.run("paper", 5, strategy=rules_with(method, interrupted, (Idle,)))
 
 
+@pytest.mark.slow
 def test_the_search_for_shared_state_restores_every_generator():
     class Jitter:
         unused = random.Random(1), np.random.default_rng(1), np.random.RandomState(1)
@@ -378,6 +381,7 @@ def test_the_search_for_shared_state_restores_every_generator():
     assert [x.random() for x in (*Jitter.unused, np.random)] == [x.random() for x in fresh]
 
 
+@pytest.mark.slow
 def test_a_sweep_varies_classes_instances_and_functions(in_tmp_path):
     strategies = [Hesitant, Hesitant(2), lambda draw: 150 + 90 * draw.u, "slots"]
     with raftfast.sweep("paper", "r.db", vary={"strategy": strategies}, trials=50) as points:

@@ -123,7 +123,7 @@ def test_the_warning_comes_before_the_trials(call):
 
     keys = {"nodes": [3, 5]} if call is raftfast.sweep else {}
     with pytest.raises(raftfast.Notice, match=NO_LEADER):
-        call("paper", strategy=seconds, progress=progress, **keys)
+        call("paper", strategy=seconds, progress=progress, limit_ms=50, **keys)
 
 
 class Counting:
@@ -135,6 +135,7 @@ class Counting:
         return 1 + self.calls % 70
 
 
+@pytest.mark.sampled
 @pytest.mark.posix("workers that inherit local functions")
 @pytest.mark.parametrize("kind", ["generator", "counter", "instance"])
 def test_judging_a_strategy_changes_neither_its_state_nor_its_results(monkeypatch, kind):

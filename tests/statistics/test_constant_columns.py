@@ -36,7 +36,7 @@ def chunk_with(exceptions, is_censored):
     return values, ConstantColumns((1 << len(COLUMNS)) - (1 << VARYING), array("q", usual), rows)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("is_censored", [False, True])
 @pytest.mark.parametrize("exceptions", [[], [0, 1, 2, 4], [SIZE - 1], range(0, SIZE, 7)], ids=str)
 def test_the_exceptions_are_counted_and_stored(engine, monkeypatch, exceptions, is_censored):

@@ -110,6 +110,7 @@ def test_a_scenario_does_not_differ_from_itself(shared):
     assert (alarms <= 0.083 * repetitions).all(), alarms
 
 
+@pytest.mark.slow
 def test_a_quantile_at_the_limit_raises_no_false_alarms():
     """Some 0.12 % of trials are censored far above the rest, so p99.9 of 2,000 trials is on either
     side of the gap. At 5 %, 20 of 400 comparisons find a difference; 4 standard errors are 17."""

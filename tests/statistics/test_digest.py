@@ -94,6 +94,7 @@ def test_blocks_are_hashed_separately(trials):
     assert in_chunks(values, [*range(0, trials, BLOCK), trials]).digest() == expected
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(20))
 @given(st.lists(st.integers(1, 2 * BLOCK), max_size=6), st.integers(0, 2**32 - 1))
 def test_the_digest_does_not_depend_on_chunks(cuts, seed):

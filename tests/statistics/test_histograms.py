@@ -254,6 +254,7 @@ def check_quantiles(found, expected, share):
         assert all(near(*pair, share) for pair in zip(ends, others, strict=True)), name
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(columns(shares=(0.0,)))
 def test_histograms_and_samples_give_the_same_summary(values):

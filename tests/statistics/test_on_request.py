@@ -62,6 +62,7 @@ def test_a_trial_without_a_leader_is_beyond_a_deadline_only_if_its_limit_is():
     assert value is None and low <= whole["election_ms.over_1.2s"] <= high
 
 
+@pytest.mark.slow
 def test_every_command_knows_the_metrics(tmp_path):
     names = ["election_ms.over_0.3s", "election_ms.p97.5", "rate.won_by_1", "election_ms.max"]
     (tmp_path / "s.toml").write_text(raftfast.Scenario.from_dict(WEIGHTED).to_toml(), "utf-8")

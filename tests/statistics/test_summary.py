@@ -186,6 +186,7 @@ def approx_entry(entry):
     return exact, [math.inf if value is None else value for value in sums]
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(
     st.lists(st.tuples(st.integers(-5, 30), st.booleans()), min_size=40, max_size=120),

@@ -18,6 +18,7 @@ def test_a_forgotten_dependency_stops_the_sweep(monkeypatch):
         Spec.from_dict({"base": {"preset": "consul"}, "sweep": AXES}).validate()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", [name for name in preset.names() if settings.declared(name)])
 def test_each_point_has_the_tables_of_its_own_values(name):
     key = settings.election_setting(settings.declared(name)) or min(settings.declared(name))

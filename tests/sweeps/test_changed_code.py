@@ -128,6 +128,7 @@ def swept(strategy, trials, path="r.db", **options):
         return points.status()["sessions"][-1]["trials"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("edit", EDITS.values(), ids=EDITS)
 def test_an_edit_stops_a_sweep_from_resuming(here, edit):
     swept(defined(SOURCE, "first.py")["Mine"], 2)
@@ -137,6 +138,7 @@ def test_an_edit_stops_a_sweep_from_resuming(here, edit):
         swept(defined(SOURCE.replace(*edit, 1), "edited.py")["Mine"], 4)
 
 
+@pytest.mark.slow
 def test_state_that_runs_have_changed_does_not_stop_it(here):
     namespace = defined(SOURCE, "first.py")
     held = raftfast.Scenario.of("paper", strategy=namespace["Mine"])
@@ -174,6 +176,7 @@ def test_a_new_process_resumes_unless_a_value_has_changed(here, strategy):
     assert [exit_code("2", "1"), exit_code("3", "1"), exit_code("4", "2")] == [0, 0, 1]
 
 
+@pytest.mark.slow
 def test_shards_of_other_values_are_not_merged(here):
     namespace = defined(SOURCE, "first.py")
     held = raftfast.Scenario.of("paper", strategy=namespace["Mine"])
@@ -190,6 +193,7 @@ def unpack(path):
     return name
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("release", ["af4bbc6", "4be862c"])
 @pytest.mark.parametrize("order", [1, -1])
 def test_an_old_file_merges_with_a_new_shard_and_then_resumes(in_tmp_path, order, release):
@@ -223,6 +227,7 @@ def rarely(here, monkeypatch):
     return define
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [{"data_ms": 2}, {"variable_ms": 2}])
 def test_changed_data_stop_a_sweep_through_the_sample(rarely, change):
     swept(rarely(), 2, shard=(1, 2))
@@ -234,6 +239,7 @@ def test_changed_data_stop_a_sweep_through_the_sample(rarely, change):
     assert swept(rarely(), 2) == 2
 
 
+@pytest.mark.slow
 def test_samples_of_fast_and_slow_machines_agree(rarely, monkeypatch):
     swept(rarely(), 2, "fast.db", shard=(1, 2))
     ticks = itertools.count()
@@ -249,6 +255,7 @@ def test_samples_of_fast_and_slow_machines_agree(rarely, monkeypatch):
     raftfast.merge("all.db", ["slow.db", "fast.db"]).close()
 
 
+@pytest.mark.slow
 def test_a_correction_of_the_engine_is_not_mistaken_for_a_changed_strategy(rarely, monkeypatch):
     with monkeypatch.context() as earlier:
         earlier.setattr(stored_code, "VERSION", "0.10.5")
@@ -264,6 +271,7 @@ def test_a_correction_of_the_engine_is_not_mistaken_for_a_changed_strategy(rarel
     assert swept(rarely(), 2) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["af4bbc6", "4be862c"])
 def test_an_old_file_that_cannot_be_compared_merges_with_a_warning(in_tmp_path, release):
     old = unpack(TESTS / f"released/{release}/rules.db.gz")
@@ -273,6 +281,7 @@ def test_an_old_file_that_cannot_be_compared_merges_with_a_warning(in_tmp_path, 
     assert swept(Shy, 61, old, seed=11) == 2
 
 
+@pytest.mark.slow
 def test_only_a_shard_computes_the_hash_of_0_9_0(in_tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.scenarios.strategy_code.earlier_hashes", None)
     swept(Shy, 2)

@@ -188,6 +188,7 @@ def test_intervals_hold_for_the_largest_of_many_differences() -> None:
     assert missed <= 0.05 * 500 + 3 * math.sqrt(0.05 * 0.95 * 500)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared", [True, False])
 def test_intervals_allow_for_values_that_are_compared_through_others(shared: bool) -> None:
     """Value k and k + 1 are both there only in column k; `shared`: all copies have equal errors."""
@@ -215,6 +216,7 @@ def test_importance_handles_scattered_settings_that_imply_each_other() -> None:
     assert levels_of_scattered(other[:7], np.zeros(7), few) == [None] * 3
 
 
+@pytest.mark.slow
 def test_interactions_are_found_in_a_random_sample() -> None:
     keys = {LATENCY: {"low": 7.5, "high": 30}, NODES: {"choice": [3, 5]}}
     sample = {"points": 200, "keys": {**keys, "network.loss": {"low": 0, "high": 0.001}}}

@@ -179,6 +179,7 @@ def test_the_unfinished_block_of_every_worker_is_stored_and_counted(tmp_path, mo
         assert resumed["digest"][0] == raftfast.run(resumed.scenario(0)).digest
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
 @pytest.mark.parametrize("has_events", [True, False], ids=["current", "stored by cb37d80"])
 def test_an_interrupted_block_is_continued(tmp_path, monkeypatch, has_events):

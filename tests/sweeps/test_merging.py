@@ -38,6 +38,7 @@ def exported(path, folder):
     return command("export", path, "--format", "csv", cwd=folder).stdout
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("parts", [["1.db", "2.db"], ["2.db", "whole.db", "1.db"]])
 def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
     counts = []
@@ -50,6 +51,7 @@ def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
         assert (out.meta.sums() == whole.meta.sums()).all()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "damage",
     [

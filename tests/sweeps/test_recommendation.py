@@ -127,6 +127,7 @@ def grid():
         yield result
 
 
+@pytest.mark.slow
 def test_over_names_the_conditions(grid):
     assert grid.recommend("mean").setting == {TIMEOUT: [100, 200]}
     assert grid.recommend("mean", over="latency").setting == {TIMEOUT: [100, 200], NODES: 7}
@@ -189,6 +190,7 @@ def test_a_sample_gets_a_recommendation_unless_it_mixes_choices_and_conditions()
         assert words(result).startswith("No configuration is recommended, because the sample draws")
 
 
+@pytest.mark.slow
 def test_unfinished_points_are_named():
     tables = {"sweep": {TIMEOUT: RANGES[1:], LATENCY: [1, 9]}}
     with swept(tables, shard=(1, 2)) as result:
@@ -224,6 +226,7 @@ def test_each_row_has_the_values_of_its_worst_point(grid):
         assert row["election_ms.mean"] == points[row["worst_point"]]["election_ms.mean"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("axes", "is_at_edge"),
     [

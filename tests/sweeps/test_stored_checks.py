@@ -70,6 +70,7 @@ def test_only_the_winner_is_checked_between_the_extremes(tasks, tmp_path):
     assert len({point // 4 for point in checked if point % 4 in (1, 2)}) == 1
 
 
+@pytest.mark.slow
 def test_no_query_repeats_a_check(tasks, path):
     before = path.read_bytes()
     run_command("top", "a.db", "--report", "a.html", cwd=path.parent)
@@ -80,6 +81,7 @@ def test_no_query_repeats_a_check(tasks, path):
     assert tasks == []
 
 
+@pytest.mark.slow
 def test_top_stores_the_checks_of_a_merged_file(tasks, swept, tmp_path):
     run_command("merge", "a.db", str(swept[0]), cwd=tmp_path)
     assert top(tmp_path) == swept[1] and tasks
@@ -88,6 +90,7 @@ def test_top_stores_the_checks_of_a_merged_file(tasks, swept, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["a.db"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("damage", ["checksum", "type", "syntax", "fields", "release", "sweep"])
 def test_unusable_checks_are_run_again(tasks, swept, path, damage):
     ((text,),) = execute(path, "SELECT value FROM meta WHERE key = ?", (KEY,))
@@ -108,6 +111,7 @@ def test_unusable_checks_are_run_again(tasks, swept, path, damage):
     assert top(path.parent) == swept[1] and tasks
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("obstacle", ["read-only", "sweep", "reader"])
 def test_top_leaves_a_file_alone_if_it_is_read_only_or_in_use(swept, path, obstacle):
     execute(path, "DELETE FROM meta WHERE key = ?", (KEY,))
@@ -139,6 +143,7 @@ def test_an_interrupt_keeps_the_finished_checks(tasks, swept, path, monkeypatch)
     assert len(tasks) == len(set(tasks))
 
 
+@pytest.mark.slow
 def test_the_checks_of_another_strategy_are_not_used(tmp_path):
     def patient(draw):
         return 150 + 150 * draw.u

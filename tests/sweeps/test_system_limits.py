@@ -46,7 +46,7 @@ def is_valid(name, key, value):
     return True
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("factors", [(0.2, 0.3, 0.4, 0.5, 1), (1.5, 4, 16, 60)])
 @pytest.mark.parametrize("by_setting", [True, False])
 @pytest.mark.parametrize("name", [*WITH_SETTINGS, "nats"])
@@ -82,6 +82,7 @@ def test_a_refused_configuration_is_named_but_neither_recommended_nor_suggested(
     assert all("refuses" in row["problems"] and not row["qualifies"] for row in others)
 
 
+@pytest.mark.slow
 def test_limits_also_apply_with_stalls_and_beyond_the_first_configurations(rough_rates):
     lows = [400 + step for step in range(0, 99)] + [500, 1000]
     recommendation, _ = recommended("etcd", {"election.low": lows}, tick_ms=0)
@@ -107,6 +108,7 @@ def test_a_configuration_beyond_the_round_trip_limit_does_not_qualify():
     assert "between 380 and 500" in text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "vary", "keys"),
     [
@@ -127,6 +129,7 @@ def test_the_safer_of_equally_fast_configurations_wins(order):
     assert "More trials" not in text and "try" not in text.lower()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "vary", "keys", "advice"),
     [
@@ -152,6 +155,7 @@ def test_if_nothing_is_stable_the_output_says_where_to_look(name, vary, keys, ad
     assert advice in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--per", "latency"], ["--over", "latency"]])
 def test_an_unfinished_sweep_says_so_first_and_in_its_plot(tmp_path, options):
     sweep = "sweep etcd -L election-timeout=500,1000 -L latency=1,20 -n 100 --shard 1/2 -o a.db"
@@ -161,6 +165,7 @@ def test_an_unfinished_sweep_says_so_first_and_in_its_plot(tmp_path, options):
     assert "unfinished" in (tmp_path / "a.svg").read_text("utf-8")
 
 
+@pytest.mark.slow
 def test_slow_writes_make_a_configuration_unstable():
     vary = {"election-timeout": [500, 1000, 5000]}
     recommendation, text = recommended("etcd", vary, **SLOW_DISK)
@@ -197,6 +202,7 @@ def test_the_needless_elections_of_slow_writes_agree_with_a_plain_run(name, keys
     assert 100 <= plain["leader_changes"].sum() <= 400  # The estimate predicts 200.
 
 
+@pytest.mark.slow
 def test_a_resumed_sweep_corrects_stall_metrics_without_writes(tmp_path, rough_rates, monkeypatch):
     def sweep(path):
         vary = {"election-timeout": [1000, 1500]}

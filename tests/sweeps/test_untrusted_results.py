@@ -71,6 +71,7 @@ def assert_damaged(ended: Ended) -> None:
     assert "is damaged" in ended.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statements",
     [
@@ -143,6 +144,7 @@ def test_a_table_with_duplicate_page_references_is_reported_as_damaged(
         assert result.failures
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "edit",
     [

@@ -211,9 +211,7 @@ def draw_heat_maps(
     for axes in grid.flat[len(panels) :]:
         axes.set_visible(False)
     _label(list(grid.flat[: len(panels)]), columns, dimensions[across], dimensions[up])
-    bar = figure.colorbar(
-        cells.scale, ax=grid, label=column.label, format="{x:.10g}"
-    )
+    bar = figure.colorbar(cells.scale, ax=grid, label=column.label, format="{x:.10g}")
     if isinstance(cells.scale.norm, LogNorm):
         plain_log_ticks(bar.ax.yaxis)
     elif column.best < 0:

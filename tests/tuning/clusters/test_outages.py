@@ -54,6 +54,7 @@ def test_an_outage_begins_when_the_majority_is_lost(tmp_path):
     assert outages(history.write_logs(tmp_path, 9)) == [(200, (), False)]
 
 
+@pytest.mark.slow
 def test_ordinary_elections_and_the_wait_for_a_new_cluster_are_no_outages(tmp_path):
     history = History()
     history.term = 1

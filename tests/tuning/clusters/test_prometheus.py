@@ -145,6 +145,7 @@ def assert_history(data: ClusterData) -> None:
     assert len(data.members) == 3
 
 
+@pytest.mark.slow
 def test_the_history_is_read_even_after_scraping_has_stopped(prometheus, monkeypatch):
     monkeypatch.setattr(time, "time", lambda: END_S + 60)
     before = read_cluster(prometheus=f"{prometheus}/?job=prod")
@@ -158,6 +159,7 @@ def test_the_history_is_read_even_after_scraping_has_stopped(prometheus, monkeyp
     assert (tables["network"], tables["node"]) == (expected["network"], expected["node"])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("few_points")
 def test_since_limits_the_period_that_is_read(
     prometheus: str, monkeypatch: pytest.MonkeyPatch
@@ -171,12 +173,15 @@ def test_since_limits_the_period_that_is_read(
     assert data.leader_days == pytest.approx(1, rel=0.02)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("few_points")
+@pytest.mark.slow
 def test_one_of_two_clusters_must_be_selected_in_the_url(prometheus: str) -> None:
     with pytest.raises(InputError, match=r"choose one with \?job=prod or \?job=test"):
         read_cluster(prometheus=f"{prometheus}/graph?g0.expr=up&g0.tab=1")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("few_points")
 def test_the_settings_show_how_long_stalls_were(prometheus: str) -> None:
     address, present = (
@@ -268,6 +273,7 @@ def server(respond: Responder, tls: ssl.SSLContext | None = None) -> Iterator[st
         started.shutdown()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", BAD)
 def test_bad_responses_are_rejected(name: str) -> None:
     respond, problem = BAD[name]
@@ -366,6 +372,7 @@ def test_an_invalid_address_is_rejected(address: str) -> None:
         read_cluster(prometheus=address)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.usefixtures("few_points")
 def test_no_output_contains_the_password(prometheus: str) -> None:
@@ -396,6 +403,7 @@ def test_requests_carry_the_login_the_labels_and_the_period(login: str, header: 
     assert (end_s - start_s, step_s) == (pytest.approx(86_400), 15)
 
 
+@pytest.mark.slow
 @pytest.mark.follows("shorter period with --since")
 @pytest.mark.usefixtures("rough_rates")
 def test_a_shorter_period_gives_a_smaller_response(prometheus, monkeypatch) -> None:
@@ -405,6 +413,7 @@ def test_a_shorter_period_gives_a_smaller_response(prometheus, monkeypatch) -> N
     assert command(*words, "--since", "1h").returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.follows("the history with --prometheus")
 @pytest.mark.usefixtures("rough_rates", "few_points")
 def test_the_history_shows_what_counters_cannot(prometheus, tmp_path) -> None:

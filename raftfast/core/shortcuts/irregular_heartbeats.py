@@ -73,6 +73,14 @@ class IrregularHeartbeats:
     def shortest_gap(self, leader: int, now: int) -> int:
         return self.next_due(leader, now + self.server_queue.shortest_processing()) - now
 
+    def first_expiry(self) -> int:
+        """Return when the first timer of a follower expires, in ns."""
+        at = NEVER
+        for i in range(self.nodes):
+            if self.outsiders.follows(i):
+                at = min(at, self.timeouts.deadline(i))
+        return at
+
     def leader_deliveries(self) -> int:
         """Return the leader's number of deliveries per heartbeat: its timer and the responses."""
         deliveries = 1

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import link_key, make_packet, random_key, receiver_of, sender_of
+from ..primitives.functions import inline, link_key, make_packet, random_key, receiver_of, sender_of
 from .outsiders import Outsiders
 
 
@@ -43,11 +43,13 @@ class SlowHeartbeats:
             for j in range(2 * self.nodes):
                 self.searched[j] = 0
 
+    @inline
     def cap_link(self, sender: int, to: int) -> None:
         """Apply the cap to a link. A lower bound settles sooner, and tolerates more losses."""
         row = self.network.latency_row(sender * self.nodes + to)
-        rare = max(SLOW_DRAWS_MIN, self.network.loss_end // LOSSES_PER_SLOW)
-        self.distributions.set_cap(row, self.cap, rare)
+        if self.distributions.cap[row] != self.cap:
+            rare = max(SLOW_DRAWS_MIN, self.network.loss_end // LOSSES_PER_SLOW)
+            self.distributions.set_cap(row, self.cap, rare)
         self.exist = self.exist or self.distributions.bound[row] < self.distributions.longest[row]
 
     def is_futile(self, skipped: int) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -204,13 +204,21 @@ def _check_file(base: ScenarioSource, path: str) -> str:
     """Return a check that guards against both longer and shorter election timeouts."""
     name = preset.label(base.path or "default")
     keys = _scenario_keys(base, path)
-    pause_keys = keys | _pause_keys(base.load())
+    scenario = base.load()
     slower = _check_table(name, keys, _SLOWER_THRESHOLDS)
-    paused = _check_table(f"{name}, leader pause", pause_keys, _PAUSE_THRESHOLDS)
-    return file_text([[_CHECK_INTRODUCTION], [_SLOWER_COMMENT, *slower], [_PAUSE_COMMENT, *paused]])
+    sections = [[_CHECK_INTRODUCTION], [_SLOWER_COMMENT, *slower]]
+    pause_keys = _pause_keys(scenario)
+    try:
+        scenario.replace(**pause_keys)
+    except InputError:
+        cause = 'this scenario cannot run with kind = "steady"'
+        print_advice(f"the check does not guard against shorter timeouts, because {cause}")
+        return file_text(sections)
+    paused = _check_table(f"{name}, leader pause", keys | pause_keys, _PAUSE_THRESHOLDS)
+    return file_text([*sections, [_PAUSE_COMMENT, *paused]])
 
 
-def _pause_keys(scenario: Scenario) -> dict[str, object]:
+def _pause_keys(scenario: Scenario) -> dict[str, Any]:
     """Return the keys that pause the leader once, for up to twice the shortest timeout."""
     shortest_ms, longest_ms = map(math.ceil, scenario.timeouts.scaled_ms)
     length = {"uniform": [0, 2 * shortest_ms]}

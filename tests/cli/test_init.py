@@ -73,6 +73,13 @@ def test_the_pause_replaces_the_fault_and_the_end_of_a_scenario(keys, capsys):
     assert "leader_changes.mean" in [breach.metric for breach in verdict.breaches]
 
 
+@pytest.mark.parametrize("key", ["heartbeat=200", "terms=[1,2,3,4,5]"])
+def test_the_pause_is_left_out_if_no_trial_can_begin_with_a_leader(key, capsys):
+    assert main(["init", "--check", "paper", "-p", key, "-p", "kind=cold-start"]) == 0
+    assert "does not guard against shorter timeouts" in capsys.readouterr().err
+    assert main(["check", "--save", "b.json", "-n", "30", "-j", "1"]) == 0
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names())
 def test_the_check_of_a_preset_fails_with_half_and_with_twice_the_timeout(name):

@@ -25,5 +25,7 @@ class Pace(NamedTuple):
         seconds = trials * self.trial_s
         if not seconds:
             return ""
+        if seconds < _SHORT_S:
+            return " (in a few seconds)"
         # The speed includes the costs of starting, so further trials are often faster.
-        return " (in seconds)" if seconds < _SHORT_S else f" (in up to {duration(seconds)})"
+        return f" (in up to {duration(seconds)})"

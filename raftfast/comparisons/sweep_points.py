@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, groupby, islice
@@ -219,8 +219,10 @@ def command_line_value(value: object) -> str:
 
 def value_label(key: str, name: str) -> str:
     """Return how tables show the value of a key, given its `command_line_value`."""
-    is_composite = name.startswith(("[", "{"))
-    return as_typed(key, parse_value(name, key, "reference")) if is_composite else name
+    if name.startswith(("[", "{")):
+        with suppress(InputError):  # A file name can begin with a bracket, too.
+            return as_typed(key, parse_value(name, key, "reference"))
+    return name
 
 
 def _groups(result: SweepResult, by: str, where: Sequence[str]) -> list[_PointGroup]:

@@ -65,6 +65,7 @@ def test_no_report_spells_a_range_differently():
         *((f"{name} dqlite", "neither a preset nor a file") for name in ("run", "sweep", "check")),
         ("tune dqlite --stalls 1/day --stall-ms 200", "neither a preset nor a file"),
         ("run dqlite.toml", "no such file"),
+        ("compare -L latency=1..2ms,60..90ms -L nodes=3,5 --reference 3", "not among the sides"),
     ],
 )
 def test_an_error_names_the_way_that_works(line, hint):
@@ -85,7 +86,7 @@ def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
 def test_the_time_of_more_trials_follows_the_pace_so_far(monkeypatch):
     monkeypatch.setattr("raftfast._util.pace._SHORT_S", 20)
     asides = [Pace(trial_s).aside(1000) for trial_s in (0, 0.001, 0.2)]
-    assert asides == ["", " (in seconds)", " (in up to 3 min 20 s)"]
+    assert asides == ["", " (in a few seconds)", " (in up to 3 min 20 s)"]
 
 
 @pytest.mark.slow

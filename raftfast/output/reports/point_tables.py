@@ -253,7 +253,7 @@ def _open_interval_note(ranking: BestPoints) -> list[str]:
     known = (row for row in firsts if row[ranking.by] is not None)
     if not any(row[end] is None for row in known for end in ranking.ends):
         return []
-    cause = f"Too few trials leave the interval of {ranking.by} open"
+    cause = f"There are too few trials for a confidence interval of {ranking.by}"
     return [f"{cause}, so the order may be due to chance."]
 
 

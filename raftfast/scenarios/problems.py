@@ -7,13 +7,12 @@ a system's settings are derived from the simulated times, so no key can bypass t
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from enum import IntEnum
 from typing import Any, NamedTuple
 
 from .._util.wording import time
 from . import round_trips
-from .description import find_preset
 from .distributions import median_ms
 from .given import SETTINGS, Layer
 from .scaling import scaled
@@ -80,11 +79,6 @@ class RealSystem(NamedTuple):
     preset: str | None
     declaring: Layer | None
 
-    @classmethod
-    def from_layers(cls, layers: Sequence[Layer]) -> RealSystem:
-        declaring = (layer for layer in reversed(layers) if SETTINGS in layer.values)
-        return cls(find_preset(layers), next(declaring, None))
-
     @property
     def name(self) -> str:
         return self.preset or "the system"
@@ -121,14 +115,13 @@ def find_problems(
 def margin_ms(scenario: Simulated) -> float:
     """Return how late a heartbeat may be before a follower or the leader can give up."""
     timeouts = scenario.timeouts
-    window_ms = scenario.quorum_window_ms * (timeouts.scale or 1)
-    return min(timeouts.scaled_ms[0], window_ms) - timeouts.heartbeat_ms
+    return min(timeouts.scaled_ms[0], scenario.quorum_window_ms) - timeouts.heartbeat_ms
 
 
 def _quantities(scenario: Simulated, timeouts: Timeouts, protocol: Protocol) -> dict[str, float]:
     """Return the values that system_limits.toml can name. A feature that is off has nan."""
     write = scenario.node.persist_ms
-    window_ms = scenario.quorum_window_ms * (timeouts.scale or 1)
+    window_ms = scenario.quorum_window_ms
     return {
         "voters": len(scenario.cluster.voters),
         "election_ms.low": round(timeouts.election_ms[0], 6),

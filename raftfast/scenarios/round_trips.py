@@ -148,16 +148,16 @@ def one_way_medians_ms(
 
 
 def _value_ms(key: str, scenario: Simulated) -> float:
-    timeouts = scenario.timeouts
+    timeouts, _ = scaled(scenario.timeouts, scenario.protocol)
     if key == "timeouts.heartbeat_ms":
         return timeouts.heartbeat_ms
     if key == "timeouts.first_ms":
         return timeouts.first_ms[0] if timeouts.first_ms else math.inf
     if key == "timeouts.candidate_ms":
-        return (timeouts.candidate_ms or timeouts.election_ms)[0] * (timeouts.scale or 1)
+        return (timeouts.candidate_ms or timeouts.election_ms)[0]
     if key == "protocol.check_quorum_ms":
         return scenario.quorum_window_ms
-    return timeouts.scaled_ms[0]
+    return scenario.timeouts.scaled_ms[0]
 
 
 def explanation(limit: RoundTripLimit, scenario: Simulated, declared: Mapping[str, Setting]) -> str:

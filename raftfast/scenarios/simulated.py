@@ -45,7 +45,8 @@ class Simulated:
         if not protocol.check_quorum:
             return math.inf
         shortest_ms = self.timeouts.election_ms[0]
-        return protocol.check_quorum_ms or protocol.check_quorum_factor * shortest_ms
+        window_ms = protocol.check_quorum_ms or protocol.check_quorum_factor * shortest_ms
+        return window_ms * (self.timeouts.scale or 1)
 
     @property
     def outage_ms(self) -> float | None:

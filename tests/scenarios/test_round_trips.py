@@ -145,12 +145,21 @@ def test_a_running_nomad_keeps_its_leader_as_the_real_system_does(round_trip_ms,
 @pytest.mark.parametrize("name", ["etcd", "k3s", "tikv", "redpanda", "nomad", "logcabin", "jraft"])
 def test_the_warning_on_new_leaders_agrees_with_their_commits(name, scale):
     usual = Scenario.of(name, **{"timeouts.scale": scale, "stop.on": "committed"})
-    window_ms = scale * usual.quorum_window_ms
+    window_ms = usual.quorum_window_ms
     for factor in (0.8, 1.2):
         scenario = usual.replace(latency=factor * window_ms / 2, limit=60 * window_ms)
         never_commits = raftfast.run(scenario, trials=10)["rate.censored"] == 1
         assert never_commits == (factor > 1)
         assert (round_trips.step_down_warning(scenario) is not None) == never_commits
+
+
+@pytest.mark.parametrize("name", LIMITS_MS)
+def test_a_limit_follows_the_scale_of_the_timeouts(name):
+    usual = Scenario.of(name)
+    doubled = usual.replace(**{"timeouts.scale": 2})
+    for limit in round_trips.preset_limits(name):
+        factor = 1 if limit.key in ("", "timeouts.heartbeat_ms") else 2
+        assert limit.limit_ms(doubled) == factor * limit.limit_ms(usual)
 
 
 def test_a_distant_minority_may_step_down():

@@ -96,8 +96,7 @@ class LongCommand(click.Command):
         with formatter.section("Common options"):
             records = [_brief_record(name, options[name], ctx) for name in self.brief]
             formatter.write_dl(records, col_max=_NAMES_WIDTH)
-        # A line that ends with a backslash continues its example.
-        _, _, *examples = re.split(r"(?<!\\)\n", self.epilog or "")
+        _, _, *examples = (self.epilog or "").split("\n")
         formatter.write("\nExamples:\n")
         for example in examples[:_EXAMPLES_MAX]:
             formatter.write(f"{example}\n")

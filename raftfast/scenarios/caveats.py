@@ -144,8 +144,7 @@ def tcp_caveats(simulated: Simulated) -> Iterator[str]:
     network = simulated.network
     if network.transport != "tcp":
         return
-    end_ms = simulated.stop.horizon_ms
-    events = [event for event in simulated.scenario.event if not begins_too_late(event, end_ms)]
+    events = timely_events(simulated)
     cuts = [event for event in events if event.do in _CUTS]
     repairs = [event for event in events if event.do in ("heal", "unblock")]
     has_one_way_event = any(event.one_way for event in cuts + repairs)
@@ -179,6 +178,12 @@ def _ends_after(cut: Event, repairs: Sequence[Event], ms: float) -> bool:
 def begins_too_late(event: Event, end_ms: float) -> bool:
     """Return whether an event cannot begin in a trial that ends at `end_ms`."""
     return event.at_ms is not None and event.at_ms[0] >= end_ms
+
+
+def timely_events(simulated: Simulated) -> tuple[Event, ...]:
+    """Return the events that can begin before the latest end of a trial."""
+    end_ms = simulated.stop.horizon_ms
+    return tuple(event for event in simulated.scenario.event if not begins_too_late(event, end_ms))
 
 
 def late_events(start: Start, stop: Stop, end_ms: float | None = None) -> Iterator[str]:

@@ -14,7 +14,7 @@ from functools import lru_cache
 from itertools import combinations
 
 from .._util.limits import ns
-from .caveats import begins_too_late
+from .caveats import timely_events
 from .distributions import fraction_above, median_ms
 from .fault_events import RANDOM_SIDES, group_numbers
 from .schema import Event
@@ -28,26 +28,20 @@ _REPEATED_MS = (1e-6, math.inf)  # A repetition practically never falls on the f
 
 def has_interfering_events(simulated: Simulated) -> bool:
     has_spare_servers = len(simulated.cluster.running) > 2
-    return _events_interfere(_timely_events(simulated), has_spare_servers)
+    return _events_interfere(timely_events(simulated), has_spare_servers)
 
 
 def has_end_at_an_event(simulated: Simulated) -> bool:
     """Return whether a hold can end at the very moment at which an event begins."""
-    return _ends_at_an_event(_timely_events(simulated))
+    return _ends_at_an_event(timely_events(simulated))
 
 
 def has_meeting_disk_stalls(simulated: Simulated) -> bool:
     """Return whether a disk can stall again before its stalled write has finished."""
-    stalls = [event for event in _timely_events(simulated) if event.do == "disk-stall"]
+    stalls = [event for event in timely_events(simulated) if event.do == "disk-stall"]
     if any(stall.every_ms is not None for stall in stalls):
         return True
     return any(_may_share_server(*pair) for pair in combinations(stalls, 2))
-
-
-def _timely_events(simulated: Simulated) -> tuple[Event, ...]:
-    horizon_ms = simulated.stop.horizon_ms
-    events = simulated.scenario.event
-    return tuple(event for event in events if not begins_too_late(event, horizon_ms))
 
 
 @lru_cache(maxsize=64)

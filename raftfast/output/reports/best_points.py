@@ -129,8 +129,12 @@ class BestPointsReport(Report):
         """Whether to list points. Their order would contradict a recommendation."""
         return self.ranking.is_named or not self._has_choice
 
+    @cached_property
+    def _status(self) -> dict[str, Any]:
+        return self.result.status()
+
     def _reservation(self) -> list[Item]:
-        return [UNFINISHED] if self.result.status()["left"] else []
+        return [UNFINISHED] if self._status["left"] else []
 
     def _why_no_recommendation(self) -> list[Item]:
         """Explain a missing recommendation, unless the options or an empty ranking do so."""
@@ -241,7 +245,7 @@ class BestPointsReport(Report):
         return list(chain(*regions(self.ranking))) if self.ranking.shows_ranges else []
 
     def _html_document(self) -> Document:
-        status = self.result.status()
+        status = self._status
         progress = [f"{status['done']:,} of {status['points']:,} points are done"]
         if status["failed"]:
             progress.append(f"{status['failed']:,} failed")

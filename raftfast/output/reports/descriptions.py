@@ -9,7 +9,7 @@ from ..._util.command_lines import command_lines
 from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
 from ...scenarios import builtin
-from ...scenarios.caveats import begins_too_late
+from ...scenarios.caveats import timely_events
 
 if TYPE_CHECKING:
     from ...scenarios.distributions import Distribution
@@ -65,9 +65,7 @@ def describe(scenario: Scenario, *, shows_stop_rule: bool = True) -> list[str]:
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"
     facts = [f"{scenario.cluster.nodes} {plural('server', scenario.cluster.nodes)}", situation]
-    events = scenario.scenario.event
-    end_ms = scenario.stop.horizon_ms
-    faults: list[str] = [event.do for event in events if not begins_too_late(event, end_ms)]
+    faults: list[str] = [event.do for event in timely_events(scenario)]
     if scenario.network.loss or any(link.loss for link in scenario.network.link):
         faults.append("lost messages")
     if faults:

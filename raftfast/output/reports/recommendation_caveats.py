@@ -17,7 +17,6 @@ from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.close_calls import CloseCall
 from ...sweeps.analysis.next_sweep import (
     Rejected,
-    faster_refused,
     faster_rejected,
     lacks_stability,
     open_edges,
@@ -67,12 +66,13 @@ class Caveats:
     @cached_property
     def rejected(self) -> Rejected | None:
         """The faster configuration that the sentences name."""
-        refused = faster_refused(self.recommendation)
+        refused = self.recommendation.refused
         nearest = faster_rejected(self.recommendation)
         if refused is None:
             return nearest
         # Name the fastest refused configuration, but suggest the values next to the winner.
-        return refused._replace(gap=nearest.gap if nearest else None)
+        is_better = self.decision.regrets[refused] < self.decision.regrets[self.first]
+        return Rejected(refused, is_better, nearest.gap if nearest else None)
 
     def faster(self) -> list[str]:
         """Name a faster configuration that does not qualify, and say why."""

@@ -21,7 +21,7 @@ from ..._util.wording import (
 )
 from ...runs.result import Result
 from ...runs.stable_leaders import count_without_quorum
-from ...scenarios.caveats import begins_too_late, time_limit_caveat
+from ...scenarios.caveats import time_limit_caveat, timely_events
 from ...scenarios.clients import LEASES
 from ...scenarios.scenario import Scenario
 from ...statistics.estimate import Estimate
@@ -326,10 +326,7 @@ class RunReport(Report):
                 f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has "
                 f"a median of {median} and a maximum of {longest}."
             )
-        scenario = self.result.scenario
-        end_ms = scenario.stop.horizon_ms
-        events = scenario.scenario.event
-        faults = {event.do for event in events if not begins_too_late(event, end_ms)}
+        faults = {event.do for event in timely_events(self.result.scenario)}
         return texts + [text for fault, text in _HIDDEN_DELAYS.items() if fault in faults]
 
     def _leases(self) -> list[Item]:

@@ -131,13 +131,13 @@ class SweepRecommendation(Displayed):
     stable: Collection[int] | None
     unstable: Mapping[int, Instability]
     unchecked: Unchecked | None
-    tolerance: Tolerance | None
     problems: ConfigurationProblems
     refused: int | None
     spike_run: SpikeRun | None
     is_unfinished: bool
     omits_slow_writes: bool
     trial_s: float = 0.0
+    tolerance: Tolerance | None = None
 
     def __repr__(self) -> str:
         return f"<SweepRecommendation {self.setting}>"

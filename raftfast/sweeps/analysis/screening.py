@@ -30,7 +30,6 @@ class Outcome(NamedTuple):
     stable: Collection[int] | None = None
     unstable: Mapping[int, Instability] = MappingProxyType({})
     unchecked: Unchecked | None = None
-    tolerance: Tolerance | None = None
     refused: int | None = None
     spike_run: SpikeRun | None = None
 

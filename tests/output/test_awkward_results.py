@@ -230,7 +230,7 @@ def test_few_trials_show_neither_sameness_nor_a_winner(seed):
 
 def test_an_open_interval_makes_no_point_as_good_as_the_best():
     with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
-        assert "~" not in str(points) and "p99 open" in str(points)
+        assert "~" not in str(points) and "too few trials for a confidence" in str(points)
 
 
 def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():

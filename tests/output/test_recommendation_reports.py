@@ -291,7 +291,7 @@ def test_the_printed_command_settles_a_tie(folder, file):
     text = printed(folder, f"{SWEEP} -L election-timeout=1000,1100 -n 30 {file}")
     assert "The configuration election-timeout = 1100 may be as good" in words(text)
     for _ in range(4):
-        command = re.search(r"settle\sthis\s\(in\sseconds\):\n((?: .*\n)+)", text)
+        command = re.search(r"settle\sthis\s\(in\sa\sfew\sseconds\):\n((?: .*\n)+)", text)
         if command:
             text = printed(folder, f"{command[1].replace(chr(92), '')} -j 1".strip())
     assert "may be as good" not in words(text)

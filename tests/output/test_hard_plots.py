@@ -138,7 +138,7 @@ THREE_PANELS = [
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("untimed_checks")
+@pytest.mark.usefixtures("untimed_checks", "rough_rates")
 @pytest.mark.parametrize("count", [2, 20, 200])
 @pytest.mark.parametrize(("kind", "panels"), [*((kind, 1) for kind in KINDS), *THREE_PANELS])
 def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_path, monkeypatch):

@@ -1,6 +1,7 @@
 """The check that every plot must pass."""
 
 import itertools
+from collections import namedtuple
 from unittest import mock
 
 import numpy as np
@@ -11,6 +12,7 @@ from matplotlib.ticker import FixedLocator
 from raftfast.output.plots import style
 
 MARGIN_PX = 4
+Box = namedtuple("Box", "x0 y0 x1 y1")
 
 
 def assert_fits(figure):
@@ -30,7 +32,9 @@ def assert_fits(figure):
     inside = figure.bbox.padded(-MARGIN_PX)
     for text, box in drawn.items():
         assert all(inside.contains(*corner) for corner in box.corners()), text
-    for (one, a), (other, b) in itertools.combinations(drawn.items(), 2):
+    # Plain numbers are far faster to read than the properties of a Bbox.
+    boxes = {text: Box(*box.extents.tolist()) for text, box in drawn.items()}
+    for (one, a), (other, b) in itertools.combinations(boxes.items(), 2):
         overlap = min(min(a.x1, b.x1) - max(a.x0, b.x0), min(a.y1, b.y1) - max(a.y0, b.y0))
         if one.get_rotation() % 90 and other.get_rotation() % 90:
             # The boxes of slanted texts overlap long before the texts do.

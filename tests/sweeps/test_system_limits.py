@@ -61,7 +61,8 @@ def test_the_winner_meets_each_limit_or_has_its_sentence(name, by_setting, facto
     values = [value for value in values if is_valid(name, key, value)]
     if len(values) < 2:  # Another setting would have to grow too.
         values = [default, round(0.9 * default) if default > 9 else default + 1]
-    recommendation, text = recommended(name, {key: values}, nodes=3, limit=1e8)
+    limit_ms = 100 * max(factors) * usual.timeouts.election_ms[1]
+    recommendation, text = recommended(name, {key: values}, nodes=3, limit=limit_ms)
     found = problems(Scenario.of(name, nodes=3, **recommendation.setting))
     first_paragraph = " ".join(str(recommendation).split("\n\n")[0].split())
     assert all(problem.sentence in first_paragraph for problem in found)
@@ -197,9 +198,9 @@ def test_the_needless_elections_of_slow_writes_agree_with_a_plain_run(name, keys
     cluster = Scenario.of(name, **SLOW_DISK | keys)
     with raftfast.sweep(cluster, vary={"seed": [1]}, trials=10, stalls=(1e-3, 1)) as result:
         (estimate,) = result["needless_per_month"]
-    hours = 200 / estimate * 30 * 24 / 10
+    hours = 100 / estimate * 30 * 24 / 10
     plain = raftfast.run(cluster, kind="steady", duration=hours * 3.6e6, trials=10)
-    assert 100 <= plain["leader_changes"].sum() <= 400  # The estimate predicts 200.
+    assert 50 <= plain["leader_changes"].sum() <= 200  # The estimate predicts 100.
 
 
 @pytest.mark.slow

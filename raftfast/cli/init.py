@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import math
 import os
-from typing import TYPE_CHECKING, Any
+import re
+from contextlib import suppress
 
 import click
 
 from .._util.command_lines import quoted
-from .._util.files import whole_file
+from .._util.files import read_text, whole_file
 from .._util.printable import as_argument
 from .._util.toml import file_text, inline
 from ..errors import InputError
@@ -20,9 +20,6 @@ from ..scenarios.source import is_preset_name
 from .messages import print_advice
 from .option_types import OUTPUT
 from .scenario_options import ScenarioSource, keys_option
-
-if TYPE_CHECKING:
-    from ..scenarios.scenario import Scenario
 
 _SWEEP = "sweep.toml"
 _CHECK = "raftfast.toml"
@@ -38,15 +35,7 @@ _COMMON_KEYS = (
     "timeouts.heartbeat_ms",
     "protocol.pre_vote",
 )
-_CHECK_INTRODUCTION = (
-    "# `raftfast init --check example.toml` writes a longer example, which explains all thresholds."
-)
-_SLOWER_COMMENT = "# Guards against slower elections, which a longer timeout causes."
-_PAUSE_COMMENT = "# Guards against needless elections, which a shorter timeout causes."
-_SLOWER_THRESHOLDS = {"mean": "<= +5%", "p99": "<= +10%"}
-_PAUSE_THRESHOLDS = {"leader_changes.mean": "<= +10%"}
-_PAUSE_TRIAL_TIMEOUTS = 10
-"""The length of a trial with a pause, in longest election timeouts."""
+_PRESET_OR_TABLE = re.compile(r"^[ \t]*(?:(?P<preset>preset) *=|\[(?P<table>\[?\w+))", re.MULTILINE)
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
@@ -101,9 +90,8 @@ def command(
         os.makedirs(os.path.dirname(path), exist_ok=True)
     elif path is None:
         path = _default_name(check, measure, base)
-    if out is None and _is_scenario_file(path):
-        remedy = f"choose another name with -o, or add -o {quoted(path)} --force"
-        raise InputError(f"is a scenario file that already exists; {remedy}", source=path)
+    if out is None:
+        _spare_scenario_file(path, base)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it, or give a new name"
         raise InputError(f"already exists; {remedy}", source=path)
@@ -166,17 +154,29 @@ def _is_base_scenario(word: str | None, has_options: bool, is_check: bool) -> bo
     return is_check and _is_scenario_file(word)
 
 
+def _spare_scenario_file(path: str, base: ScenarioSource | None) -> None:
+    if not _is_scenario_file(path):
+        return
+    remedy = "choose another name with -o"
+    is_input = base and base.path and os.path.realpath(base.path) == os.path.realpath(path)
+    if not is_input:
+        remedy += f", or add -o {quoted(path)} --force"
+    raise InputError(f"is a scenario file that already exists; {remedy}", source=path)
+
+
 def _is_scenario_file(path: str) -> bool:
-    from ..scenarios.layers import read_toml
+    from ..scenarios.schema import TABLES
 
     if not os.path.isfile(path):
         return False
-    try:
-        tables = read_toml(path)
-        # A file that names a preset is the user's scenario, even if it has a mistake.
-        return "preset" in tables or bool(ScenarioSource(path).load(warns=False))
-    except InputError:
-        return False
+    with suppress(InputError):
+        ScenarioSource(path).load(warns=False)
+        return True
+    # A file that begins like a scenario is the user's scenario, even if it has a mistake.
+    with suppress(InputError):
+        if first := _PRESET_OR_TABLE.search(read_text(path, "a TOML file", most_mib=1)):
+            return bool(first["preset"]) or first["table"] in TABLES
+    return False
 
 
 def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | None:
@@ -197,49 +197,15 @@ def _scenario_file(base: ScenarioSource, path: str) -> str:
     values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    return file_text([_lines(_scenario_keys(base, path)), [advice, *lines]])
+    given = [f"{key} = {inline(value)}" for key, value in _scenario_keys(base, path).items()]
+    return file_text([given, [advice, *lines]])
 
 
 def _check_file(base: ScenarioSource, path: str) -> str:
-    """Return a check that guards against both longer and shorter election timeouts."""
+    from ..checks.timeout_gate import gate_text
+
     name = preset.label(base.path or "default")
-    keys = _scenario_keys(base, path)
-    scenario = base.load()
-    slower = _check_table(name, keys, _SLOWER_THRESHOLDS)
-    sections = [[_CHECK_INTRODUCTION], [_SLOWER_COMMENT, *slower]]
-    pause_keys = _pause_keys(scenario)
-    try:
-        scenario.replace(**pause_keys)
-    except InputError:
-        cause = 'this scenario cannot run with kind = "steady"'
-        print_advice(f"the check does not guard against shorter timeouts, because {cause}")
-        return file_text(sections)
-    paused = _check_table(f"{name}, leader pause", keys | pause_keys, _PAUSE_THRESHOLDS)
-    return file_text([*sections, [_PAUSE_COMMENT, *paused]])
-
-
-def _pause_keys(scenario: Scenario) -> dict[str, Any]:
-    """Return the keys that pause the leader once, for up to twice the shortest timeout."""
-    shortest_ms, longest_ms = map(math.ceil, scenario.timeouts.scaled_ms)
-    length = {"uniform": [0, 2 * shortest_ms]}
-    pause = {
-        "do": "pause",
-        "who": "leader",
-        "at_ms": [longest_ms, 2 * longest_ms],
-        "for_ms": length,
-    }
-    duration_ms = _PAUSE_TRIAL_TIMEOUTS * longest_ms
-    keys = {"scenario.kind": "steady", "scenario.event": [pause], "stop.duration_ms": duration_ms}
-    overruled = {"stop.on": "duration", "stop.limit_ms": duration_ms}
-    return keys | {key: value for key, value in overruled.items() if scenario.is_given(key)}
-
-
-def _check_table(name: str, keys: dict[str, object], thresholds: dict[str, str]) -> list[str]:
-    return ["[[scenario]]", *_lines({"name": name, **keys, "thresholds": thresholds})]
-
-
-def _lines(keys: dict[str, object]) -> list[str]:
-    return [f"{key} = {inline(value)}" for key, value in keys.items()]
+    return gate_text(name, _scenario_keys(base, path), base.load())
 
 
 def _scenario_keys(base: ScenarioSource, path: str) -> dict[str, object]:

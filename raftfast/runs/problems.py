@@ -11,7 +11,7 @@ from functools import partial
 
 from .._util.wording import joined
 from ..errors import Notice, RaftfastError
-from ..scenarios.named_strategies import has_custom_timeouts
+from ..scenarios.named_strategies import needs_timeout_sample
 from ..scenarios.problems import Problem, RealSystem, Severity, as_sentence, find_problems
 from ..scenarios.scenario import Scenario
 from ..scenarios.simulated import Simulated
@@ -64,8 +64,7 @@ def problem_texts(found: Mapping[str, list[Problem]]) -> list[str]:
 
 def _drawn_ms(scenario: Simulated) -> float:
     """Return the shortest of a few timeouts from a formula or from code, or else inf."""
-    # With a polling loop, a timer's deadline is the loop's next visit, and not its timeout.
-    if not has_custom_timeouts(scenario.timeouts) or scenario.timeouts.polled_by == "loop":
+    if not needs_timeout_sample(scenario.timeouts):
         return math.inf
     if is_known_to_repeat(scenario):
         return _shortest_ms(scenario, _TRIALS)

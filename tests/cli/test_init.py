@@ -16,7 +16,16 @@ pytestmark = [
 CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
 
 
-@pytest.mark.parametrize("text", [CLUSTER, "[cluster]\nnodes = 3\n", f"{CLUSTER}nodez = 3\n"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        CLUSTER,
+        "[cluster]\nnodes = 3\n",
+        f"{CLUSTER}nodez = 3\n",
+        f"{CLUSTER}latency = 10..40\n",
+        "# ours\n[network]\nlatency_ms = 10..40\n",
+    ],
+)
 @pytest.mark.parametrize(
     "line",
     [
@@ -71,6 +80,32 @@ def test_the_pause_replaces_the_fault_and_the_end_of_a_scenario(keys, capsys):
     assert "warning" not in capsys.readouterr().err
     verdict = raftfast.check(against="b.json", trials=300, allow_changed=True, election_timeout=750)
     assert "leader_changes.mean" in [breach.metric for breach in verdict.breaches]
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    "keys",
+    [
+        'timeouts.formula = "4000 + 4000 * u"',
+        'timeouts.formula = "400 + 400 * u"',
+        'scenario.kind = "steady"',
+        'stop.on = "duration"\nstop.duration_ms = 20_000',
+        'scenario.kind = "steady"\nstop.duration_ms = 9000\n'
+        'scenario.event = [{ do = "pause", who = "leader", at_ms = 9, for_ms = 2000 }]',
+    ],
+)
+def test_the_check_of_an_unusual_scenario_guards_both_directions(keys):
+    Path("cluster.toml").write_text(f'preset = "etcd-3.5"\n{keys}', "utf-8")
+    assert main(["init", "--check", "cluster.toml"]) == 0
+    assert main(["check", "--save", "b.json", "-n300", "-j1"]) == 0
+    check = ["check", "--against", "b.json", "--allow-changed", "-n300", "-j1"]
+    assert [main([*check, "-p", f"timeouts.scale={scale}"]) for scale in (0.5, 1, 2)] == [3, 0, 3]
+
+
+def test_init_does_not_suggest_replacing_its_own_input(capsys):
+    Path("cluster.toml").write_text(CLUSTER, "utf-8")
+    assert main(["init", "cluster.toml", "-p", "nodes=5", "--force"]) == 2
+    assert capsys.readouterr().err.endswith("choose another name with -o\n")
 
 
 @pytest.mark.parametrize("key", ["heartbeat=200", "terms=[1,2,3,4,5]"])

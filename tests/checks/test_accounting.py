@@ -220,6 +220,16 @@ def test_a_failed_package_is_a_breach_without_tabs_and_in_json(failure, form, ta
     assert [breach.title for breach in verdict.breaches] == ["package kv/raft"]
 
 
+@pytest.mark.parametrize(
+    "line", ["\x1b[31mFAIL\x1b[0m\tkv/raft\t0.1s\n", "FAIL\xa0kv/raft\xa00.1s\n"], ids=ascii
+)
+def test_a_failed_package_is_a_breach_despite_colours_and_no_break_spaces(line):
+    folder("old", STORE)
+    folder("new", STORE + line)
+    verdict = check(measured="new", against="old")
+    assert [breach.title for breach in verdict.breaches] == ["package kv/raft"]
+
+
 def test_every_report_names_a_failed_package():
     folder("old", HEALTHY)
     folder("new", FAILURES["panic"])

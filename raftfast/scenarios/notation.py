@@ -5,11 +5,12 @@ A number without a unit is in the key's own unit, which is milliseconds for time
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, show
 from .._util.toml import inline
 from .._util.units import (
     COUNTS,
@@ -99,6 +100,13 @@ def as_typed(key: str, value: object) -> str:
             case [int() | float() as low, int() | float() as high]:
                 return f"{_compact(low)}..{_compact(high)}"
     return _compact(value)
+
+
+def show_value(key: str, value: object) -> str:
+    """Like `show`, which accepts any value, but write a short list or table `as_typed`."""
+    text = show(value)
+    is_short_composite = text.startswith(("[", "{")) and not text.endswith("...")
+    return as_typed(key, json.loads(text)) if is_short_composite else text
 
 
 def _compact(value: object) -> str:

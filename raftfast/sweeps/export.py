@@ -32,9 +32,10 @@ def export(
 ) -> None:
     """Write the finished points that meet `where` to a file, in a format listed in FORMATS.
 
-    By default all columns are written, except that Markdown uses MARKDOWN_COLUMNS. In CSV and
-    Markdown, lists are written as JSON and missing values are empty. JSON is a single list of
-    objects, and JSON lines has one object per line. In both, missing values are null.
+    By default all columns are written, except that Markdown uses MARKDOWN_COLUMNS. CSV writes
+    lists as JSON, and Markdown writes them as a user would type them. Both leave missing values
+    empty. JSON is a single list of objects, and JSON lines has one object per line. In both,
+    missing values are null.
 
     Raises InputError if a filter is invalid, if a row does not match its checksum, or if the
     format is Parquet and pyarrow is not installed.
@@ -168,17 +169,20 @@ def _kind(result: SweepResult, name: str) -> type:
 
 def _write_markdown(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     # Column names need no escaping, because valid keys contain nothing that Markdown interprets.
-    rows = ([_shown(cell) for cell in row] for row in _rows(result, blocks, names))
+    rows = (list(map(_shown, names, row)) for row in _rows(result, blocks, names))
     lines = [names, ["--:"] * len(names), *rows]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
 
 
-def _shown(cell: Any) -> str:
+def _shown(name: str, cell: Any) -> str:
     if cell is None:
         return ""
-    if isinstance(cell, list) and all(type(number) in (int, float) for number in cell):
-        # Brackets without a target are not a link, so they need no escaping.
-        return json.dumps(cell)
+    if isinstance(cell, list | dict):
+        from ..scenarios.notation import as_typed  # `raftfast --help` must not import msgspec.
+
+        # Brackets without a target are not a link, so a list of numbers needs no escaping.
+        has_only_numbers = all(type(part) in (int, float) for part in cell)
+        return as_typed(name, cell) if has_only_numbers else markdown_text(as_typed(name, cell))
     if isinstance(cell, float):
         return f"{cell:.6g}"
     return markdown_text(str(as_text(cell)))

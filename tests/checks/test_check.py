@@ -160,7 +160,7 @@ def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder)
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
     assert "lan: breached: election_ms.mean, election_ms.p99" in done.err
-    assert "cluster.down: [] in the baseline, [0, 1, 2] now" in done.out
+    assert "cluster.down: [] in the baseline, [0,1,2] now" in done.out
 
 
 def test_a_threshold_of_a_missing_metric_keeps_the_defaults(here: Folder) -> None:
@@ -228,7 +228,8 @@ def test_saving_says_so_and_warns_only_of_what_will_stay_unchecked(here: Folder)
     ("key", "named"),
     [
         ("election-timeout=1200", "election-timeout: 1000 in the baseline, 1200 now"),
-        ("election_ms=[1200,2400]", "timeouts.election_ms: [1000, 2000] in the baseline"),
+        ("election_ms=[1200,2400]", "timeouts.election_ms: 1000..2000 in the baseline"),
+        ("election_ms=[1000,2000.0001]", "[1000, 2000] in the baseline, [1000, 2000.0001] now"),
     ],
 )
 def test_a_change_is_named_as_the_user_gave_it(here: Folder, key: str, named: str) -> None:
@@ -305,7 +306,7 @@ def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
     here.write(LAN + "timeouts.election_ms = [120, 240]\n" + gate)
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (0, "")
-    assert "timeouts.election_ms: [150, 300] in the baseline, [120, 240] now" in done.out
+    assert "timeouts.election_ms: 150..300 in the baseline, 120..240 now" in done.out
     here.write(LAN + "timeouts.election_ms = [200, 400]\n" + gate)
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: election_ms.p50\n")

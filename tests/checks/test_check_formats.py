@@ -176,7 +176,7 @@ def test_github_gets_a_summary_and_an_annotation_at_the_changed_key(
     (found,) = _annotations(done.out)
     title = "a|b%2C 100%25%3A <&> \U0001f600"
     start = f"::error file={here.path.name}/raftfast.toml,line=6,title={title}::"
-    assert found.startswith(f"{start}timeouts.election_ms [150, 300] -> [200, 400]: election time ")
+    assert found.startswith(f"{start}timeouts.election_ms 150..300 -> 200..400: election time ")
     assert re.search(r"\(mean\) \d+\.\d ms instead of \d+\.\d; .*; \d+ more metrics$", found)
     summary = (here.path / "summary.md").read_text(encoding="utf-8")
     assert summary.startswith("before\n**The scenario changed; ")
@@ -275,8 +275,8 @@ def test_a_change_within_the_thresholds_is_a_warning_to_update_the_baseline(here
     done = here.check(*SLOWER, "--github")
     assert done.code == 0
     assert _annotations(done.out) == [
-        "::warning file=raftfast.toml,line=6,title=lan::timeouts.election_ms [150, 300] -> "
-        "[150, 310]: no threshold is breached; save a new baseline with --save b.json"
+        "::warning file=raftfast.toml,line=6,title=lan::timeouts.election_ms 150..300 -> "
+        "150..310: no threshold is breached; save a new baseline with --save b.json"
     ]
 
 

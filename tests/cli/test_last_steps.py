@@ -44,6 +44,9 @@ def test_no_report_spells_a_range_differently():
         f"compare {keys}",
         "compare -L latency=1..2ms,60..90ms -n 20 --reference 60..90",
         "top r.db --per latency",
+        "export r.db --format md",
+        "sweep -L latency=1..2ms,60..80ms -L election_ms=1000..2000,2000..4000 -n 20 -o r.db",
+        "sweep -L election_ms=10..20,1000..2000 -L latency=60..90ms,1 -p kind=steady -n 1",
         "top r.db -c mean",
         "top r.db --format md -c mean",
         "compare r.db --by latency --reference 60..90",
@@ -53,6 +56,11 @@ def test_no_report_spells_a_range_differently():
         assert "60..90" in text or "1000..2000" in text, line
         assert "uniform" not in text and "[1000" not in text, line
     assert '{""uniform"": [60, 90]}' in said("export r.db")
+
+
+@pytest.mark.parametrize("latency", ["{p50=2,p99=20}", "{normal=[5,1],plus=2}", "{exponential=3}"])
+def test_the_heading_of_a_run_has_the_latency_as_it_was_typed(latency):
+    assert f"one-way latency {latency} ms," in said(f"run -p latency={latency} -n 1")
 
 
 @pytest.mark.parametrize(

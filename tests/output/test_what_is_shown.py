@@ -16,7 +16,7 @@ from ..support.command import raftfast as command
     [
         (7, "7 ms"),
         ({"uniform": [1, 5], "plus": 2}, "1 to 5 ms plus 2 ms"),
-        ({"lognormal": [2, 0.5]}, "lognormal(2, 0.5) ms"),
+        ({"lognormal": [2, 0.5]}, "{lognormal=[2,0.5]} ms"),
     ],
 )
 def test_a_run_names_its_latency_and_heartbeat(latency, text):

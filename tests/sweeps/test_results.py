@@ -105,7 +105,7 @@ def test_a_point_is_a_whole_number_within_the_sweep(swept, point):
     ("form", "lines"),
     [
         ("csv", ['1,true,"[400, 900]",slow', '2,false,"[150, 300]",']),
-        ("md", ["| 1 | true | [400, 900] | slow |", "| 2 | false | [150, 300] |  |"]),
+        ("md", ["| 1 | true | 400..900 | slow |", "| 2 | false | 150..300 |  |"]),
     ],
 )
 def test_an_export_has_the_points_that_meet_every_condition(swept, form, lines):

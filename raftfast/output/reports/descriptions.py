@@ -12,7 +12,6 @@ from ...scenarios import builtin
 from ...scenarios.caveats import timely_events
 
 if TYPE_CHECKING:
-    from ...scenarios.distributions import Distribution
     from ...scenarios.faults import TimedFault
     from ...scenarios.scenario import Scenario
     from ...scenarios.schema import Cluster
@@ -22,6 +21,7 @@ _FEW_TRIALS = 30
 WIDTH = 80
 """The default width of the output, in characters."""
 
+_LATENCY = "network.latency_ms"
 _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "steady": "running"}
 _STOP_RULES = {
     "leader": "",
@@ -133,9 +133,7 @@ def assumptions(scenario: Scenario) -> str:
     from ...runs.engine_config import heartbeat_interval_ns
 
     network = scenario.network
-    latency = (
-        "from a matrix" if network.latency_ms is None else _distribution_text(network.latency_ms)
-    )
+    latency = _latency_text(scenario)
     if any(link.latency_ms for link in network.link):
         latency += " (some links differ)"
     every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
@@ -144,7 +142,12 @@ def assumptions(scenario: Scenario) -> str:
     return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms{resent}"
 
 
-def _distribution_text(times: Distribution) -> str:
+def _latency_text(scenario: Scenario) -> str:
+    from ...scenarios.notation import as_typed  # `raftfast --help` must not import msgspec.
+
+    times = scenario.network.latency_ms
+    if times is None:
+        return "from a matrix"
     numbers = [parameter(value) for value in times.parameters]
     if times.kind in ("constant", "uniform"):
         text = f"{' to '.join(numbers)} ms"
@@ -153,7 +156,7 @@ def _distribution_text(times: Distribution) -> str:
     elif times.kind == "mixture":
         text = f"from a mixture of {counted(len(numbers), 'distribution')}"
     else:
-        text = f"{times.kind}({', '.join(numbers)}) ms"
+        return f"{as_typed(_LATENCY, scenario.value(_LATENCY))} ms"
     return f"{text} plus {times.plus_ms:g} ms" if times.plus_ms else text
 
 

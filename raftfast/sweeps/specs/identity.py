@@ -13,6 +13,7 @@ from ..._util.error_messages import show
 from ...scenarios.description import OWN_UNIT
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.layers import merge_layers
+from ...scenarios.notation import show_value
 from ...scenarios.resolve import ParsedFiles, names_file
 from ...scenarios.schema import TIME_UNIT
 from ...scenarios.settings import is_setting, settings_by_key, without_advice
@@ -204,19 +205,23 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
                 j for j, value in enumerate(before) if canonical(value) != canonical(after[j])
             )
             before, after = before[at], after[at]
-        changes.append(KeyChange(key, _shown(before), _shown(after), places, at))
+        value_key = key if at is None else key.removeprefix(_SWEEP)
+        shown = _shown(value_key, before), _shown(value_key, after)
+        if shown[0] == shown[1]:  # Rounding has hidden the difference.
+            shown = show(before), show(after)
+        changes.append(KeyChange(key, *shown, places, at))
     return changes
 
 
 _NOTHING: Any = object()
 
 
-def _shown(value: Any) -> str:
+def _shown(key: str, value: Any) -> str:
     if value is _NOTHING:
         return "unset"
     if isinstance(value, Mapping) and set(value) == {"sha256"}:
         return f"a file with contents {value['sha256'][:12]}"
-    shown = show(value)
+    shown = show_value(key, value)
     if isinstance(value, list) and shown.endswith("..."):
         shown += f" ({len(value)} values)"
     return shown

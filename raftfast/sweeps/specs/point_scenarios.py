@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
+from ...scenarios.notation import show_value
 from ...scenarios.problems import RealSystem
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, check_value
@@ -245,6 +246,6 @@ class PointScenarios:
 
 
 def shown_values(point: Point) -> str:
-    values = ", ".join(f"{key} = {show(value)}" for key, value in point.values.items())
+    values = ", ".join(f"{key} = {show_value(key, value)}" for key, value in point.values.items())
     values = values or "[base] unchanged"
     return values if len(values) <= _SHOWN_MAX else values[: _SHOWN_MAX - 3] + "..."

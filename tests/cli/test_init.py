@@ -102,10 +102,12 @@ def test_the_check_of_an_unusual_scenario_guards_both_directions(keys):
     assert [main([*check, "-p", f"timeouts.scale={scale}"]) for scale in (0.5, 1, 2)] == [3, 0, 3]
 
 
+@pytest.mark.follows("choose another name with -o")
 def test_init_does_not_suggest_replacing_its_own_input(capsys):
     Path("cluster.toml").write_text(CLUSTER, "utf-8")
     assert main(["init", "cluster.toml", "-p", "nodes=5", "--force"]) == 2
     assert capsys.readouterr().err.endswith("choose another name with -o\n")
+    assert main(["init", "cluster.toml", "-p", "nodes=5", "-o", "five.toml"]) == 0
 
 
 @pytest.mark.parametrize("key", ["heartbeat=200", "terms=[1,2,3,4,5]"])

@@ -194,7 +194,7 @@ OTHER = [
     ("wan.toml", "[base]", "[base]\nnetwork.loss = 0.1", "base.network.loss: 0.1 here, unset "),
     ("wan.toml", 'under = "slow-disk"', 'under = "deaf"', "point[2]: "),
     ("wan.toml", 'file = "base.toml"', 'file = "base.toml"\nunder = "deaf"', "base.under: "),
-    ("base.toml", "paper", "etcd-3.4", "base.file: timeouts.election_ms: [1000, 2000] here, "),
+    ("base.toml", "paper", "etcd-3.4", "base.file: timeouts.election_ms: 1000..2000 here, "),
     ("base.toml", "[node]", "seed = 3\n[node]", "seed: 3 here, 1 there"),
     ("plain.toml", "60", "61", "file plain.toml: timeouts.heartbeat_ms: 61 here, 60 there"),
     ("costs.csv", "0.75", "0.76", "base.node.process_ms: a file with contents "),

@@ -205,7 +205,7 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
                 j for j, value in enumerate(before) if canonical(value) != canonical(after[j])
             )
             before, after = before[at], after[at]
-        value_key = key if at is None else key.removeprefix(_SWEEP)
+        value_key = key.rpartition(": ")[2] if at is None else key.removeprefix(_SWEEP)
         shown = _shown(value_key, before), _shown(value_key, after)
         if shown[0] == shown[1]:  # Rounding has hidden the difference.
             shown = show(before), show(after)

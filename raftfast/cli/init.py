@@ -35,7 +35,8 @@ _COMMON_KEYS = (
     "timeouts.heartbeat_ms",
     "protocol.pre_vote",
 )
-_PRESET_OR_TABLE = re.compile(r"^[ \t]*(?:(?P<preset>preset) *=|\[(?P<table>\[?\w+))", re.MULTILINE)
+_PRESET_OR_TABLE = re.compile(r'(?m)^[ \t]*(?:"?(preset)"?\s*=|\[ *(\[?\w+)|(\w+)\.)')
+"""Matches the key `preset`, the header of a table, or the table in a dotted key."""
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
@@ -175,7 +176,8 @@ def _is_scenario_file(path: str) -> bool:
     # A file that begins like a scenario is the user's scenario, even if it has a mistake.
     with suppress(InputError):
         if first := _PRESET_OR_TABLE.search(read_text(path, "a TOML file", most_mib=1)):
-            return bool(first["preset"]) or first["table"] in TABLES
+            preset_key, header, dotted = first.groups()
+            return bool(preset_key) or (header or dotted) in TABLES
     return False
 
 

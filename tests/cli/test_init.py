@@ -24,6 +24,9 @@ CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
         f"{CLUSTER}nodez = 3\n",
         f"{CLUSTER}latency = 10..40\n",
         "# ours\n[network]\nlatency_ms = 10..40\n",
+        "[ network ]\nlatency_ms = 10..40\n",
+        "network.latency_ms = 10..40\n",
+        '"preset" = "etcd"\nnodez = 3\n',
     ],
 )
 @pytest.mark.parametrize(

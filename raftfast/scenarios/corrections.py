@@ -21,9 +21,12 @@ _OUTAGE_METRICS = (
     "lost_leases",
     "lease",
 )
+_PRE_VOTE_COUNTS = ("digest", "pre_campaigns", "messages", "lost")
+_SHARED_PRE_CAMPAIGNS = 11
+"""Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
+_EARLIER_LANE_SERVERS = 31
 
-
-LATEST = "0.11.0"
+LATEST = "0.12.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -32,6 +35,9 @@ def behaviour_corrections(
 ) -> Iterator[str]:
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
+    if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
+        yield "the counts of pre-campaigns and messages, which no longer depend on other trials"
     if is_before(version, "0.11.0") and has_end_at_an_event(simulated):
         yield "the end of a for_ms, which now precedes the events of the same moment"
     if is_before(version, "0.11.0") and has_meeting_disk_stalls(simulated):
@@ -66,6 +72,25 @@ def _corrections_of_0_5(simulated: Scenario, metric: str) -> Iterator[str]:
     can_fail = has_faults or outlasts_election or simulated.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _loses_many_pre_votes(simulated: Simulated) -> bool:
+    """Whether two trials in the lanes could reach `_SHARED_PRE_CAMPAIGNS` together."""
+    protocol = simulated.protocol
+    timeouts = simulated.timeouts
+    cluster = simulated.cluster
+    if simulated.scenario.kind != "leader-crash" or cluster.nodes > _EARLIER_LANE_SERVERS:
+        return False
+    if protocol.pre_vote == "off":
+        return False
+    if protocol.pre_vote != "heartbeat-dead" and protocol.sticky != "until-own-timer":
+        return False
+    if timeouts.formula:
+        return True
+    # The first servers lose one pre-campaign after another, until a quorum of timers has expired.
+    retry_ms = (timeouts.candidate_ms or timeouts.election_ms)[0]
+    losing_ms = (cluster.votes_needed - 1) * timeouts.election_ms[1]
+    return 2 * losing_ms >= _SHARED_PRE_CAMPAIGNS * retry_ms
 
 
 def _has_instance_of_rules(simulated: Simulated) -> bool:

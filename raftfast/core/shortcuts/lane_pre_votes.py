@@ -95,7 +95,8 @@ class LanePreVotes:
         """Skip the pre-campaigns that fail without any effect on later ones.
 
         Afterwards, `quorum_at[0]` is the time at which the next pre-campaign reaches a quorum,
-        assuming that no other server campaigns.
+        assuming that no other server campaigns. What a lane skips must not depend on the other
+        lanes, because a retry has other neighbours, and must reach the same state.
         """
         self.is_unsure = no_lanes()
         self.passed = every(0)
@@ -103,16 +104,14 @@ class LanePreVotes:
         self.lost = every(0)
         self.dropped = every(0)
         self.events = every(0)
-        rounds = self.pass_hopeless_pre_votes() if self.servers.knows_next_timeout else 0
+        if self.servers.knows_next_timeout:
+            self.pass_hopeless_pre_votes()
         while True:
             self.collect(1)
             if self.links.retransmits and any_lane(self.quorum_at[0] == LATE):
                 self.retransmit()
-            rounds += 1
             is_lost = self.quorum_at[0] == LATE
             if not (any_lane(is_lost) and self.servers.knows_next_timeout):
-                return
-            if rounds >= LANE_PRE_CAMPAIGNS:
                 return
             # With TCP, a response could also release a lost request of the next pre-campaign.
             overlap_ns = 0 if self.links.retransmits else self.links.lowest_ns
@@ -121,22 +120,19 @@ class LanePreVotes:
             self.servers.move_first_timer_to_front()
 
     @inline
-    def pass_hopeless_pre_votes(self) -> int:
-        """Skip lost pre-campaigns without drawing latencies, and return the number of rounds.
+    def pass_hopeless_pre_votes(self) -> None:
+        """Skip lost pre-campaigns without drawing latencies.
 
         If voters' decisions change only when their timers expire, all latencies give the same
         responses, as long as the slowest request would arrive before the next expiry.
         """
         if not (self.denies_until_timeout and self.links.are_simple):
-            return 0
-        rounds = 0
-        while rounds < LANE_PRE_CAMPAIGNS - 1:
+            return
+        while True:
             is_lost = self.ballot.assume_longest_latency(PACKET_PRE_VOTE_REQUEST)
             if not (any_lane(is_lost) and any_lane(self.pass_pre_vote(is_lost, 0))):
                 break
             self.servers.move_first_timer_to_front()
-            rounds += 1
-        return rounds
 
     @inline
     def pass_pre_vote(self, is_lost: Mask, overlap_ns: int) -> Mask:
@@ -178,6 +174,7 @@ class LanePreVotes:
         if self.links.retransmits:
             passes &= lost == 0
         passes &= denials < self.rules.rejections
+        passes &= self.servers.pre_campaigns[0] < LANE_PRE_CAMPAIGNS - 1
 
         self.passed += ones(passes)
         self.sent += pick(passes, self.voters - 1 + responses, 0)

@@ -39,6 +39,9 @@ class LanePreVotes:
         self.voters = config.voters
         # Whether a server denies pre-votes until its own timer has expired, as in Consul.
         self.denies_until_timeout = config.pre_vote_sticky_ns == LATE
+        # Whether a lost pre-campaign can be counted only with the latencies of its requests.
+        self.draws_requests = config.silent_refusals or config.steps_down_on_rejection
+        self.shortest_timeout_ns = self.servers.timeouts.longest_election_ns(config)
         self.quorum_at: list[Ints] = [0] * LANE_COMPETITORS
         self.is_unsure: Mask = no_lanes()
 
@@ -115,31 +118,42 @@ class LanePreVotes:
                 return
             # With TCP, a response could also release a lost request of the next pre-campaign.
             overlap_ns = 0 if self.links.retransmits else self.links.lowest_ns
-            if not any_lane(self.pass_pre_vote(is_lost, overlap_ns)):
+            if not any_lane(self.pass_pre_vote(is_lost, no_lanes(), overlap_ns)):
                 return
             self.servers.move_first_timer_to_front()
 
     @inline
     def pass_hopeless_pre_votes(self) -> None:
-        """Skip lost pre-campaigns without drawing latencies.
-
-        If voters' decisions change only when their timers expire, all latencies give the same
-        responses, as long as the slowest request would arrive before the next expiry.
-        """
-        if not (self.denies_until_timeout and self.links.are_simple):
+        """Skip lost pre-campaigns without drawing the latencies of their responses."""
+        are_frequent = self.denies_until_timeout or self.slots > 8
+        if not (are_frequent and self.links.are_simple):
             return
         while True:
-            is_lost = self.ballot.assume_longest_latency(PACKET_PRE_VOTE_REQUEST)
-            if not (any_lane(is_lost) and any_lane(self.pass_pre_vote(is_lost, 0))):
+            is_lost = self.ballot.assume_longest_latency(self.draws_requests)
+            if not any_lane(is_lost):
+                break
+            if not any_lane(self.pass_pre_vote(is_lost, self.may_overlap(), 0)):
                 break
             self.servers.move_first_timer_to_front()
 
     @inline
-    def pass_pre_vote(self, is_lost: Mask, overlap_ns: int) -> Mask:
+    def may_overlap(self) -> Mask:
+        """Return whether all pre-campaigns that overlap this one end before any server can win.
+
+        The order of their responses, which determines the responses' latencies, then has no effect.
+        """
+        longest_ns = self.links.lows[0] + self.links.spans[0]
+        grants = every(0)
+        for slot in range(1, self.slots):
+            grants += ones(self.ballot.denies_until[slot] <= self.servers.due[0] + 3 * longest_ns)
+        return (grants < self.rules.needed) & (every(2 * longest_ns) < self.shortest_timeout_ns)
+
+    @inline
+    def pass_pre_vote(self, is_lost: Mask, may_overlap: Mask, overlap_ns: int) -> Mask:
         """Count the pre-campaign lost by the server in slot 0, and restart its timer.
 
         Every response must be sent less than `overlap_ns` after the next timer expires, so that it
-        precedes the responses to the next pre-campaign.
+        precedes the responses to the next pre-campaign, unless the two `may_overlap`.
 
         Returns a mask of the lanes in which the pre-campaign could be skipped. The other lanes do
         not change.
@@ -164,6 +178,7 @@ class LanePreVotes:
             last_event = later(last_event, pick(arrival < LATE, arrival, 0))
             last_sent = later(last_sent, pick(asked_at < LATE, asked_at, 0))
             next_timer = earlier(next_timer, self.servers.due[slot])
+        next_timer = pick(may_overlap, next_due, next_timer)
         lost = (self.slots - 1 - requests) + (responses - received)
         if self.links.retransmits:
             last_sent = later(last_sent, self.resent.last_at())

@@ -35,9 +35,7 @@ class LaneHeartbeats:
         self.batch = self.links.batch
         self.members = self.servers.members
         self.nodes = config.nodes
-        self.heartbeat_ns = config.heartbeat_ns
         self.tick_ns = config.tick_ns
-        self.rounds_max: int = min(config.unchecked_heartbeats, LANE_HEARTBEATS)
         self.writes_block = config.write != NONE and config.writes_block_receiving
         self.leader = every(0)
         self.first_slot = 0  # 1 if the leader is in slot 0 in all lanes
@@ -55,6 +53,11 @@ class LaneHeartbeats:
         self.lost = every(0)
         self.dropped = every(0)
         self.events = every(0)
+        self.set_times(config)
+
+    def set_times(self, config: LaneConfig) -> None:
+        self.heartbeat_ns = config.heartbeat_ns
+        self.rounds_max: int = min(config.unchecked_heartbeats, LANE_HEARTBEATS)
 
     def send(self, competitors: int, leader: Ints, won_at: Ints) -> None:
         """Send heartbeats from `won_at` on, until the stop rule is met."""

@@ -38,10 +38,10 @@ class LanePreVotes:
         self.slots = self.servers.slots
         self.voters = config.voters
         # Whether a server denies pre-votes until its own timer has expired, as in Consul.
-        self.denies_until_timeout = config.pre_vote_sticky_ns == LATE
+        denies_until_timeout = config.pre_vote_sticky_ns == LATE
+        self.loses_often = denies_until_timeout or self.slots > LANE_FEW_VOTERS
         # Whether a lost pre-campaign can be counted only with the latencies of its requests.
         self.draws_requests = config.silent_refusals or config.steps_down_on_rejection
-        self.shortest_timeout_ns = self.servers.timeouts.longest_election_ns(config)
         self.quorum_at: list[Ints] = [0] * LANE_COMPETITORS
         self.is_unsure: Mask = no_lanes()
 
@@ -125,8 +125,7 @@ class LanePreVotes:
     @inline
     def pass_hopeless_pre_votes(self) -> None:
         """Skip lost pre-campaigns without drawing the latencies of their responses."""
-        are_frequent = self.denies_until_timeout or self.slots > 8
-        if not (are_frequent and self.links.are_simple):
+        if not (self.loses_often and self.links.are_simple):
             return
         while True:
             is_lost = self.ballot.assume_longest_latency(self.draws_requests)
@@ -143,10 +142,12 @@ class LanePreVotes:
         The order of their responses, which determines the responses' latencies, then has no effect.
         """
         longest_ns = self.links.lows[0] + self.links.spans[0]
+        if 2 * longest_ns >= self.servers.shortest_timeout_ns:
+            return no_lanes()  # A response could arrive during the server's next pre-campaign.
         grants = every(0)
         for slot in range(1, self.slots):
             grants += ones(self.ballot.denies_until[slot] <= self.servers.due[0] + 3 * longest_ns)
-        return (grants < self.rules.needed) & (every(2 * longest_ns) < self.shortest_timeout_ns)
+        return grants < self.rules.needed
 
     @inline
     def pass_pre_vote(self, is_lost: Mask, may_overlap: Mask, overlap_ns: int) -> Mask:

@@ -23,10 +23,13 @@ class LaneRules:
         if config.steps_down_on_rejection:
             self.rejections = config.voters - config.quorum + 1
         self.silent_refusals = config.silent_refusals
+        self.earliest: list[Ints] = [0] * LANE_SERVERS
+        self.set_times(config)
+
+    def set_times(self, config: LaneConfig) -> None:
         self.starting_until = config.starting_until
         self.sticky_ns = config.sticky_ns
         self.pre_vote_sticky_ns = config.pre_vote_sticky_ns
-        self.earliest: list[Ints] = [0] * LANE_SERVERS
 
     @inline
     def denies_until(self, kind: int, heard: Ints, forgets_at: Ints) -> Ints:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from .._util.aliases import Progress
 from .._util.processes import each_result
 from ..runs.long_run.expectation import Expectation
+from ..runs.long_run.hazards import find_hazards
 from ..runs.long_run.stalls import Stalls, faultless_with_stalls, scenario_stall_rates
 from ..runs.long_run.trials import LongTrials
 
@@ -35,15 +36,19 @@ class Price:
         expectation: The expected failover time and the expected rate of needless elections.
         beaten_by: The name of a non-dominated scenario that is better in one of these two measures
             and not noticeably worse in the other, or None.
+        omits_spikes: Whether rare latency spikes may cause elections that `expectation` omits. If
+            that holds for any scenario, no scenario is called dominated.
     """
 
     name: str
     expectation: Expectation
     beaten_by: str | None
+    omits_spikes: bool = False
 
     def to_dict(self) -> dict[str, Any]:
-        """Return `name`, `beaten_by` and the fields of `expectation`, for strict JSON."""
-        return {"name": self.name, **asdict(self.expectation), "beaten_by": self.beaten_by}
+        """Return the attributes, with the fields of `expectation` inline, for strict JSON."""
+        verdict = {"beaten_by": self.beaten_by, "omits_spikes": self.omits_spikes}
+        return {"name": self.name, **asdict(self.expectation), **verdict}
 
 
 def estimate_trade_offs(
@@ -67,13 +72,14 @@ def estimate_trade_offs(
         by_index[i] = expectation
         report(len(by_index), len(sides))
     expected = {name: by_index[i] for i, name in enumerate(sides)}
-    dominators = _dominators(expected)
-    return tuple(Price(name, expected[name], dominators.get(name)) for name in sides)
+    spiky = {name for i, name in enumerate(sides) if find_hazards(scenarios[i]).spikes}
+    dominators = {} if spiky else _dominators(expected)
+    return tuple(Price(name, expected[name], dominators.get(name), name in spiky) for name in sides)
 
 
 def _expectation(scenarios: Sequence[Scenario], crashes_per_month: float, i: int) -> Expectation:
     stalls = scenario_stall_rates(scenarios[i])
-    return LongTrials(scenarios[i], stalls, crashes_per_month, counts_writes=True).expectation()
+    return LongTrials(scenarios[i], stalls, crashes_per_month).expectation()
 
 
 def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:

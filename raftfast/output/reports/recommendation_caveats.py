@@ -8,8 +8,7 @@ from functools import cached_property
 
 import numpy as np
 
-from ..._util.wording import counted, joined, number, plural, time, time_text
-from ...runs.long_run.stalls import MONTH_MS
+from ..._util.wording import counted, joined, number, plural, time_text
 from ...scenarios.faults import has_lasting_fault
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
@@ -116,7 +115,7 @@ class Caveats:
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
         # Suggest nothing if a wider sweep could not verify stability either.
-        if recommendation.unchecked or recommendation.spike_run:
+        if recommendation.unchecked:
             return []
         edges = open_edges(recommendation).items()
         values = [
@@ -147,20 +146,6 @@ class Caveats:
             "the cluster needs a faster or more reliable network or disk."
         )
 
-    def _spikes(self) -> Iterator[str]:
-        run = self.recommendation.spike_run
-        if run is None:
-            return
-        length = time(run.months * MONTH_MS)
-        if run.elections:
-            elections = counted(run.elections, "needless election")
-            yield f"Latency spikes caused {elections} in {length}, which is near the limit."
-        elif run.months:
-            yield f"Latency spikes caused no election in a run of {length}, but rarer ones may."
-        else:
-            yield "Rare latency spikes were not covered, and may cause needless elections."
-        yield "To count such elections, run the configuration for longer, with kind=steady."
-
     def omissions(self) -> list[str]:
         """Return the caveats that more trials cannot resolve."""
         recommendation = self.recommendation
@@ -169,7 +154,6 @@ class Caveats:
             *self._without_result(),
             *self._censoring_note(),
             *self._minimum_time_note(),
-            *self._spikes(),
         ]
         if recommendation.omits_slow_writes:
             sentences.append(

@@ -11,6 +11,7 @@ from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.stability import Instability
 from .configuration_names import ConfigurationNames, constrained_value_text, percent, quantity
+from .plain_runs import run_phrase
 
 WHY_UNKNOWN = {
     State.CENSORED: "too many trials reached the time limit",
@@ -82,8 +83,8 @@ def _instability(names: ConfigurationNames, flaw: Instability) -> str:
     if rounded == 1:  # Add digits, because two would hide that the rate exceeds 1.
         count = f"{stability.needless_per_month:.3f}"
     cause = "assuming one missed heartbeat a day"
-    if stability.is_from_spikes:
-        cause = "from latency spikes"
+    if flaw.run:
+        cause = f"{flaw.run.elections:,} in {run_phrase(flaw.run)}"
     elif stability.counts_writes:
         cause = "counting your slow disk writes and one missed heartbeat a day"
     return f"it causes about {count} needless elections a month{within} ({cause})"

@@ -63,6 +63,11 @@ def trade_off_finding(trade_offs: Sequence[Price], label: Callable[[str], str]) 
     if best[0].expectation.leaderless == 1:
         return "None of these scenarios replaces a crashed leader."
     names = [label(trade_off.name) for trade_off in best]
+    if any(trade_off.omits_spikes for trade_off in trade_offs):
+        return (
+            f"{names[0]} has the fastest failover, but the rates omit the needless elections that "
+            "rare latency spikes cause. A sweep looks for those elections."
+        )
     if len(names) == 1:
         winner = best[0].expectation
         others = [

@@ -1,12 +1,14 @@
-"""Looks for the needless elections that rare latency spikes cause.
+"""Confirms a configuration by a plain run, which counts the elections that its hazards cause.
 
-A long run simulates only the few thousand heartbeats around its faults, so it misses such spikes.
-This search simulates a healthy cluster without leaving out any time, until its budget is used up.
+A long run simulates only the few thousand heartbeats around its faults. It misses latency spikes,
+and can underestimate slow writes and loss. A plain run simulates a healthy cluster without leaving
+out any time, until its budget is used up.
 """
 
 from __future__ import annotations
 
 import math
+from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -14,18 +16,18 @@ from msgspec.structs import replace
 from ... import engine
 from ..._util.limits import NS_PER_MS
 from ...core import constants as c
-from ...scenarios.distributions import fraction_above, median_ms
-from ...scenarios.problems import margin_ms
-from ...scenarios.round_trips import round_trip_ms
+from ...errors import RaftfastError
 from ...scenarios.scenario import Scenario
-from ...scenarios.simulated import Simulated
-from ...statistics.counts import poisson_tail
 from ..engine_config import engine_config
 from ..worker import Worker
+from .hazards import Hazards
 from .stalls import MONTH_MS, steady
 
 _EVENTS = 4.5e6
 """The budget, which takes the compiled engine about a second."""
+_EXTENSION = 8
+"""The budget grows by this factor while the run has less than a month and only a few elections."""
+_FEW_ELECTIONS = 2
 _SPENT_MIN = 0.95  # The rest of the budget is not worth another cluster.
 _SKIPPED_PER_EVENT = 128
 """This many events in skipped heartbeats cost about as much as one simulated event."""
@@ -38,18 +40,24 @@ _CLUSTERS = 8
 _MONTHS = 3.0
 """The rule of three: if this many months have no election, the rate is below one a month."""
 _ELECTIONS_MAX = 30  # More would hardly improve the estimate.
-_ALPHA = 0.02
 
 
 class SpikeRun(Struct, frozen=True):
-    """The needless elections in a run without faults, and its length."""
+    """The needless elections in a run without faults, and its length.
+
+    Attributes:
+        causes: The hazards that the run covers.
+        omitted: The hazards that the interpreted backend is too slow to cover.
+    """
 
     elections: int
     months: float
+    causes: tuple[str, ...] = ()
+    omitted: tuple[str, ...] = ()
 
-    def exceeds(self, per_month: float) -> bool:
-        """Return whether the run shows that the rate of elections is above a limit."""
-        return self.elections > 0 and poisson_tail(self.elections, per_month * self.months) < _ALPHA
+    @property
+    def per_month(self) -> float:
+        return self.elections / self.months if self.elections else 0.0
 
     @property
     def is_conclusive(self) -> bool:
@@ -57,24 +65,27 @@ class SpikeRun(Struct, frozen=True):
         return self.elections == 0 and self.months >= _MONTHS
 
 
-def has_spikes(cluster: Simulated) -> bool:
-    """Return whether a heartbeat is late by half of the cluster's margin at least once a month."""
-    network = cluster.network
-    delays = [network.latency_ms, cluster.node.process_ms]
-    delays += [link.latency_ms for link in network.link]
-    heartbeats = cluster.cluster.nodes * MONTH_MS / cluster.timeouts.heartbeat_ms
-    spare_ms = max(0.0, margin_ms(cluster) - round_trip_ms(cluster))
-    for delay in filter(None, delays):
-        late_ms = median_ms(delay) + spare_ms / 2
-        if heartbeats * fraction_above(delay, late_ms) >= 1:
-            return True
-    return False
+def confirming_run(cluster: Scenario, hazards: Hazards, sharing: int, backend: str) -> SpikeRun:
+    """Run one of `sharing` clusters, with the budget for a backend. A failed run has no length."""
+    covered = hazards
+    extension = _EXTENSION
+    if backend == engine.PYTHON:
+        covered = hazards._replace(writes=0.0, loss=0.0)
+        extension = 1
+    run = SpikeRun(0, 0.0)
+    if any(covered):
+        # Harmless writes would use up most of the budget.
+        running = steady(cluster, [], MONTH_MS, keeps_slow_writes=covered.writes > 0)
+        with suppress(RaftfastError):
+            run = search_spikes(running, 1 / sharing, extension)
+    omitted = tuple(cause for cause in hazards.causes if cause not in covered.causes)
+    return replace(run, causes=covered.causes, omitted=omitted)
 
 
-def search_spikes(cluster: Scenario, fraction: float) -> SpikeRun:
-    """Run a cluster for a fraction of the budget. Raises RunError at a limit of the simulator."""
+def search_spikes(cluster: Scenario, fraction: float, extension: int = 1) -> SpikeRun:
+    """Run a steady cluster for a fraction of the budget. Raises RunError at a simulator's limit."""
     # The budget counts simulated events, so the length must not depend on RAFTFAST_EVERY_EVENT.
-    config = replace(engine_config(steady(cluster, [], MONTH_MS)), every_event=False)
+    config = replace(engine_config(cluster), every_event=False)
     is_calling = config.strategy.has_rules or config.timers.redraw_on & c.ON_CONTACT
     budget = fraction * _EVENTS
     if cluster.timeouts.code is not None and is_calling:
@@ -84,7 +95,8 @@ def search_spikes(cluster: Scenario, fraction: float) -> SpikeRun:
     run = SpikeRun(0, 0.0)
     spent = 0.0
     trial = 0
-    while spent < _SPENT_MIN * budget and run.months < _MONTHS and run.elections < _ELECTIONS_MAX:
+    allowed = budget
+    while spent < _SPENT_MIN * allowed and run.months < _MONTHS and run.elections < _ELECTIONS_MAX:
         duration_ns = min(duration_ns, math.ceil(_MONTHS / _CLUSTERS * month_ns))
         shortened = replace(config, duration_ns=duration_ns, limit_ns=duration_ns)
         worker = Worker(shortened, engine.name())
@@ -95,6 +107,8 @@ def search_spikes(cluster: Scenario, fraction: float) -> SpikeRun:
         run = SpikeRun(run.elections + elections, run.months + duration_ns / month_ns)
         spent += cost
         trial += 1
-        affordable = min(budget / _CLUSTERS, budget - spent)
+        is_open = run.months < 1 and run.elections <= _FEW_ELECTIONS
+        allowed = extension * budget if is_open else budget
+        affordable = min(budget / _CLUSTERS, allowed - spent)
         duration_ns = round(duration_ns * min(_GROWTH, affordable / max(cost, 1)))
     return run

@@ -10,7 +10,7 @@ import numpy as np
 
 from ..._util.array_types import Ints
 from ...errors import InputError
-from ...scenarios.problems import Problem, find_problems, margin_ms
+from ...scenarios.problems import Problem, find_problems
 from ..specs.spec import Spec
 from .configurations import ABSENT
 from .regret import Screen
@@ -65,9 +65,6 @@ class ConfigurationProblems:
 
     def disqualification(self, row: int) -> WorstProblem | None:
         return next((found for found in self.of(row) if found.problem.disqualifies), None)
-
-    def margin_ms(self, row: int) -> float:
-        return margin_ms(self._spec.simulated(self.points(row)[0]))
 
 
 class WithinLimits(Screen):

@@ -12,7 +12,10 @@ import numpy as np
 from ...errors import RaftfastError
 from ...runs.long_run.spikes import SpikeRun
 from ...scenarios.problems import Severity
+from .cells import NEEDLESS
 from .cluster_runs import ClusterRuns
+from .clusters import Clusters
+from .limits import Estimates
 from .next_sweep import faster_rejected
 from .problems import ConfigurationProblems, WithinLimits
 from .recommendation import SweepRecommendation, Unchecked
@@ -56,11 +59,11 @@ class Screening:
                 return self.unchecked(Unchecked(error=error))
             outcome = outcome._replace(
                 stable=None if checks.has_stalls else frozenset(checks.stable),
-                unstable=checks.rejected,
+                unstable=checks.unstable,
                 spike_run=_weakest_run(checks, outcome.decision.winner),
             )
             recommendation = self.describe(outcome)
-            if not any(flaw.stability.is_rough for flaw in checks.rejected.values()):
+            if not any(flaw.stability.is_rough for flaw in checks.unstable.values()):
                 return recommendation
             # The report prints one rate, and the full check for that rate may change the order.
             faster = faster_rejected(recommendation)
@@ -99,19 +102,42 @@ class Screening:
 
 
 def _weakest_run(checks: StabilityChecks, winner: int | None) -> SpikeRun | None:
-    """Return the winner's search for spikes that leaves the most doubt, if any leaves some."""
+    """Return the winner's plain run that leaves the most doubt, if any leaves some."""
     runs = [] if winner is None else checks.spike_runs[winner]
-    open_runs = [run for run in runs if not run.is_conclusive]
-    return min(open_runs, key=lambda run: (-run.elections, run.months), default=None)
+    open_runs = [run for run in runs if run.omitted or not run.is_conclusive]
+    return min(
+        open_runs, key=lambda run: (not run.omitted, -run.elections, run.months), default=None
+    )
 
 
-def with_tolerance(recommendation: SweepRecommendation, runs: ClusterRuns) -> SweepRecommendation:
+def with_observed_rates(recommendation: SweepRecommendation) -> SweepRecommendation:
+    """Replace the estimated rates of needless elections that a plain run has refuted."""
+
+    def observed(column: str, estimates: Estimates) -> Estimates:
+        if column != NEEDLESS:
+            return estimates
+        numbers = np.array(estimates)
+        for row, flaw in recommendation.unstable.items():
+            numbers[:, row, flaw.condition] = flaw.stability.needless_per_month, np.nan, np.nan
+        return Estimates(*numbers)
+
+    limits = [
+        replace(limit, estimates=observed(limit.constraint.column, limit.estimates))
+        for limit in recommendation.limits
+    ]
+    estimates = observed(recommendation.by, recommendation.estimates)
+    return replace(recommendation, estimates=estimates, limits=limits)
+
+
+def with_tolerance(
+    recommendation: SweepRecommendation, runs: ClusterRuns, clusters: Clusters
+) -> SweepRecommendation:
     """Add the longest stall that the winner tolerates, if it can be simulated."""
     winner = recommendation.winner
     if winner is None or recommendation.unchecked:
         return recommendation
     try:
-        stall_ms = find_tolerance(runs, sorted(recommendation.problems.points(winner)))
+        stall_ms = find_tolerance(runs, clusters.points[winner, clusters.extremes[::-1]].tolist())
     except RaftfastError:
         return recommendation
     tolerance = Tolerance(stall_ms, has_spikes=recommendation.spike_run is not None)

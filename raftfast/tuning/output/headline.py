@@ -7,8 +7,10 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from ..._util.units import MONTH_DAYS
-from ..._util.wording import counted, duration, time, time_range
+from ..._util.wording import counted, duration, joined, time, time_range
+from ...output.reports.plain_runs import run_caveats
 from ...output.reports.rates import rate_text, yearly_rate_text
+from ...runs.long_run.hazards import find_hazards
 from ..choices import ELECTION, HEARTBEAT, HEARTBEATS, MARGIN, ROUND_TRIPS, Bound, tight_limits
 from ..decision import SLACK, VERIFICATION_DAYS
 from ..findings import incidents
@@ -32,7 +34,8 @@ _WIDE_INTERVAL_FACTOR = 2.0
 
 def headline(advice: Recommendation) -> str:
     parts = (_HEADLINES[advice.reason], _other_elections, _uncertainty)
-    return "".join(part(advice) for part in parts)
+    text = "".join(part(advice) for part in parts)
+    return " ".join([text, *run_caveats(advice.spike_run)])
 
 
 def crash_rate_phrase(advice: Recommendation) -> str:
@@ -136,6 +139,8 @@ def _describe_current_stalls(advice: Recommendation) -> str:
     data = advice.cluster.logs
     current = advice.current
     stalls = "stalls" if data else "these stalls"
+    if causes := find_hazards(advice.cluster.scenario).causes:
+        stalls += f" and your {joined(causes)}"
     prediction = (
         f"With {timeout_label(advice, current)}, {stalls} would cause {_rate_phrase(current)}."
     )

@@ -1,0 +1,65 @@
+"""Finds out, without a simulation, what may depose a leader that never stalls."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+from ..._util.limits import NS_PER_MS
+from ...core import constants as c
+from ...scenarios.distributions import fraction_above, median_ms
+from ...scenarios.round_trips import round_trip_ms
+from ...scenarios.simulated import Simulated
+from ..margins import cautious_margin_ms
+from .stalls import MONTH_MS, has_slow_writes
+
+
+class Hazards(NamedTuple):
+    """How many times a month each cause uses up much of one server's margin.
+
+    A rate is 0 if that happens less than once a month in the whole cluster.
+    """
+
+    spikes: float
+    writes: float
+    loss: float
+
+    @property
+    def causes(self) -> tuple[str, ...]:
+        names = "latency spikes", "slow disk writes", "message loss"
+        return tuple(name for name, rate in zip(names, self, strict=True) if rate)
+
+
+def find_hazards(cluster: Simulated) -> Hazards:
+    spare_ms = max(0.0, cautious_margin_ms(cluster) - round_trip_ms(cluster))
+    heartbeats = MONTH_MS / cluster.timeouts.heartbeat_ms
+    writes = cluster.scenario.writes_per_s * MONTH_MS / 1000
+    rates = (
+        heartbeats * _late_fraction(cluster, spare_ms),
+        writes * _slow_write_fraction(cluster, spare_ms),
+        heartbeats * _burst_probability(cluster, spare_ms),
+    )
+    harmless = 1 / cluster.cluster.nodes
+    return Hazards(*(rate if rate >= harmless else 0.0 for rate in rates))
+
+
+def _late_fraction(cluster: Simulated, spare_ms: float) -> float:
+    delays = [cluster.network.latency_ms, cluster.node.process_ms]
+    delays += [link.latency_ms for link in cluster.network.link]
+    return max(fraction_above(delay, median_ms(delay) + spare_ms / 2) for delay in delays if delay)
+
+
+def _slow_write_fraction(cluster: Simulated, spare_ms: float) -> float:
+    if cluster.node.persist_ms is None or not has_slow_writes(cluster):
+        return 0.0
+    return fraction_above(cluster.node.persist_ms, spare_ms)
+
+
+def _burst_probability(cluster: Simulated, spare_ms: float) -> float:
+    network = cluster.network
+    loss = max([network.loss, *(link.loss or 0.0 for link in network.link)])
+    attempts = 1 + spare_ms / 2 // cluster.timeouts.heartbeat_ms
+    if network.transport == "tcp":  # The wait doubles after each lost retransmission.
+        wait_ms = c.RETRANSMIT_MIN_NS / NS_PER_MS
+        attempts = min(attempts, 2 + math.log2(1 + spare_ms / wait_ms))
+    return math.pow(loss, attempts)

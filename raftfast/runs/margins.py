@@ -1,0 +1,82 @@
+"""Finds how late a heartbeat may be, from the timeouts that the servers really use."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from .. import engine
+from .._util.limits import NS_PER_MS
+from ..core import constants as c
+from ..errors import RaftfastError
+from ..scenarios.formulas import HISTORY, names_in
+from ..scenarios.named_strategies import needs_timeout_sample
+from ..scenarios.simulated import Simulated
+from .engine_config import engine_config
+from .timeout_samples import follower_timeouts
+from .worker import Worker
+
+_TRIALS = 40
+
+
+def shortest_used_ms(cluster: Simulated) -> float:
+    """Return the followers' shortest timeout. For a strategy or a detector, it is from a sample."""
+    # The ranges must do for a strategy that fails, or whose code is not loaded.
+    with suppress(RaftfastError):
+        if cluster.timeouts.detector != "none":
+            return _shortest_learnt_ms(cluster)
+        if needs_timeout_sample(cluster.timeouts):
+            return follower_timeouts(cluster, _TRIALS).shortest_ms
+    return _shortest_configured_ms(cluster)
+
+
+def margin_ms(cluster: Simulated) -> float:
+    """Return how late a heartbeat may be before a follower or the leader can give up."""
+    timeouts = cluster.timeouts
+    window_ms = cluster.quorum_window_ms
+    if not cluster.protocol.check_quorum_ms:  # Each leader's window follows its own range.
+        window_ms *= _shortest_configured_ms(cluster) / timeouts.scaled_ms[0]
+    return min(shortest_used_ms(cluster), window_ms) - timeouts.heartbeat_ms
+
+
+def cautious_margin_ms(cluster: Simulated) -> float:
+    """Like `margin_ms`, but trust a sample of timeouts only for one heartbeat interval.
+
+    A sample misses rare timeouts, and those that a strategy chooses only later in a run.
+    """
+    timeouts = cluster.timeouts
+    has_history = timeouts.formula and names_in(timeouts.formula) & HISTORY
+    if timeouts.code or timeouts.detector != "none" or has_history:
+        return min(margin_ms(cluster), timeouts.heartbeat_ms)
+    if timeouts.formula:
+        proven_ms = _formula_bound_ms(cluster) - timeouts.heartbeat_ms
+        return min(margin_ms(cluster), max(proven_ms, timeouts.heartbeat_ms))
+    return margin_ms(cluster)
+
+
+def _shortest_configured_ms(cluster: Simulated) -> float:
+    timeouts = cluster.timeouts
+    ranges_ms = {server.id: server.election_ms for server in timeouts.server}
+    low_ms, _ = min(ranges_ms.get(i) or timeouts.election_ms for i in cluster.cluster.voters)
+    return low_ms * (timeouts.scale or 1)
+
+
+def _shortest_learnt_ms(cluster: Simulated) -> float:
+    """Crash some leaders. The earliest detection follows a crash just before a heartbeat."""
+    config = replace(engine_config(cluster), crash=True, steady=False, stop_on=c.STOP_ON_LEADER)
+    columns, _ = Worker(config, engine.name()).run(cluster.seed, 0, _TRIALS)
+    detections_ns = [time_ns for time_ns in columns[c.COLUMN_DETECT_MS].tolist() if time_ns >= 0]
+    return float(min(detections_ns, default=0) + config.heartbeat_ns) / NS_PER_MS
+
+
+def _formula_bound_ms(cluster: Simulated) -> float:
+    config = engine_config(cluster)
+    bounds = engine.load().FormulaBounds(config.strategy.formula, config.nodes)
+    unit_ns = max(config.tick_ns, 1)
+    bounds_ns = []
+    for server in cluster.cluster.voters:
+        bounds.set_range(c.INPUT_SERVER, server, server)
+        low, high = config.timeout_ranges[4 * server : 4 * server + 2]
+        bounds_ns.append(bounds.shortest_ns(0, low * unit_ns, high * unit_ns))
+    return float(min(bounds_ns)) / NS_PER_MS

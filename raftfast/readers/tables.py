@@ -294,7 +294,8 @@ def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
                 best = fraction
                 chosen = separator
                 cells = split
-    if not chosen or (chosen == "," and _has_decimal_commas(texts)):
+    may_have_words = re.search(r'[ \t"]', "".join(texts))
+    if may_have_words and (not chosen or (chosen == "," and _has_decimal_commas(texts))):
         words = [(i, _words(text)) for i, text in enumerate(texts)]
         fraction = _regular_fraction(words, " ")
         if fraction and fraction >= best and (spaces or _are_columns(texts, words)):

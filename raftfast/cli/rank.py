@@ -179,7 +179,6 @@ def command(
     if run_args.trials:
         options["trials"] = run_args.trials
     try:
-        # Show no time estimate, because the durations of fits vary a hundredfold.
         with progress_reporter(0, "fits", may_end_early=True) as progress:
             board = rank(
                 base,

@@ -8,9 +8,11 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from statistics import fmean
 from typing import Any, NamedTuple
 
+from .._util.interrupts import Background
 from ..errors import RaftfastError
 from ..runs.trial_time import Timing, time_trials
 from ..statistics.columns import BLOCK
@@ -29,6 +31,7 @@ _FIRST_PASS_S = 1.5
 _DEADLINE_S = 3.0
 _RETIMED = 5
 _POINT_LIMIT_S = 0.15
+_STALLS_LIMIT_S = 4.0
 _PILOTS = 16
 _PILOT_TRIALS = 500
 
@@ -74,6 +77,31 @@ def estimate(spec: Spec, points: Sequence[int], workers: int = 1) -> TimeEstimat
     slowest = sorted(trial_s, key=trial_s.__getitem__, reverse=True)
     numbers = [point.number for point in slowest]
     return TimeEstimate(max(seconds / workers, block_s), is_known, numbers)
+
+
+def with_stalls(
+    trials: TimeEstimate, spec: Spec, size: int, stall_options: dict[str, Any], workers: int
+) -> TimeEstimate:
+    """Add the stalls of `size` points, by timing one slow and one fast point."""
+    from .stall_metrics import measure_stalls
+
+    is_known = trials.is_known
+    quarter = len(trials.points) // 4
+    times_s = []
+    for point in {trials.points[quarter], trials.points[-1 - quarter]}:
+        began = time.monotonic()
+        thread = Background(partial(measure_stalls, stall_options, spec, point))
+        thread.start()
+        thread.join(_STALLS_LIMIT_S)
+        times_s.append(time.monotonic() - began)
+        if thread.is_alive():
+            is_known = False
+            break
+    # Points that differ only in their built-in scenario share one simulation.
+    faults = next((len(axis) for axis in spec.parts.axes if axis.keys == ("under",)), 1)
+    simulations = min(size, spec.size / faults)
+    stalls_s = fmean(times_s) * max(1, simulations / workers)
+    return TimeEstimate(trials.seconds + stalls_s, is_known, trials.points)
 
 
 def _groups(spec: Spec, points: Sequence[int]) -> list[list[_Point]]:

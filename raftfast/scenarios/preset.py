@@ -173,6 +173,17 @@ def base_preset(name: str) -> str | None:
     return base
 
 
+@cache
+def has_one_timeout(name: str | None) -> bool:
+    """Return whether a preset is a real system whose followers and candidates share their range.
+
+    Otherwise, the followers' range is another timer, or includes a lease.
+    """
+    if name not in names() or describe(name).group not in ("systems", "libraries"):
+        return False
+    return "candidate_ms" not in load(name)["timeouts"]
+
+
 def is_before(version: str, release: str) -> bool:
     """Return whether a version of raftfast is earlier than a release."""
     return _version_numbers(version) < _version_numbers(release)

@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
+from typing import Any
 
 import msgspec
 
 from . import preset as presets
 
 Bound = float | dict[str, float]
+_TIMERS = {
+    "election_ms": "election timeout",
+    "candidate_ms": "candidates' timeout",
+    "heartbeat_ms": "heartbeat interval",
+}
 
 
 class SystemLimit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -25,7 +31,7 @@ class SystemLimit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     above: Bound = -math.inf
     max: Bound = math.inf
     one_of: list[Bound] = []
-    replaces_max: str = ""
+    replaces: str = ""
 
     def broken_bound(self, values: Mapping[str, float]) -> float | None:
         """Return the bound that the value breaks, or None. An unknown value (nan) breaks none."""
@@ -37,7 +43,9 @@ class SystemLimit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         if value > _number(self.max, values):
             return _number(self.max, values)
         permitted = [_number(bound, values) for bound in self.one_of]
-        if permitted and not math.isnan(value) and value not in permitted:
+        # Both sides may have been scaled and rounded separately.
+        is_different = [abs(value - number) > 1e-4 for number in permitted]
+        if permitted and all(is_different):
             return permitted[0]
         return None
 
@@ -50,8 +58,25 @@ def _number(bound: Bound, values: Mapping[str, float]) -> float:
 
 
 @cache
+def _tables() -> dict[str, Any]:
+    return presets.packaged_toml("system_limits.toml")
+
+
+@cache
 def _all_limits() -> list[SystemLimit]:
-    return msgspec.convert(presets.packaged_toml("system_limits.toml")["limit"], list[SystemLimit])
+    return [*msgspec.convert(_tables()["limit"], list[SystemLimit]), *_fixed_timers()]
+
+
+def _fixed_timers() -> Iterator[SystemLimit]:
+    for system, table in _tables()["fixed"].items():
+        for value, bound in table["values"].items():
+            consequence = "so you must also change its source code"
+            if isinstance(bound, dict):
+                consequence = "which follows {setting}, so vary that setting instead"
+            timer = _TIMERS[value.partition(".")[0]]
+            text = f"{system} has no setting for its {timer}, {consequence}"
+            source = table["source"]
+            yield SystemLimit(table["presets"], "needs", value, text, source, one_of=[bound])
 
 
 @cache
@@ -63,6 +88,13 @@ def system_limits(preset: str | None) -> tuple[SystemLimit, ...]:
     return (*direct, *system_limits(presets.base_preset(preset)))
 
 
-def has_movable_max(setting: str) -> bool:
-    """Return whether another setting of the real system can raise a setting's declared maximum."""
-    return any(limit.replaces_max == setting for limit in _all_limits())
+def has_heartbeats(preset: str | None) -> bool:
+    return preset not in _tables()["without_heartbeats"]
+
+
+def is_movable(setting: str, comparison: str) -> bool:
+    """Return whether another setting of the real system can move a setting's declared limit."""
+    for limit in _all_limits():
+        if limit.replaces == setting:
+            return comparison == ("above" if limit.max == math.inf else "at most")
+    return False

@@ -12,7 +12,7 @@ from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
 from ...scenarios.notation import show_value
-from ...scenarios.problems import RealSystem
+from ...scenarios.problems import LEASE, RealSystem
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, check_value
 from ...scenarios.simulated import Simulated
@@ -67,7 +67,7 @@ class PointScenarios:
         self._last: Scenario | None = None
         # A [[point]] shares no tables, so each of a dozen checks would build its scenario again.
         self._explicit: dict[int, Scenario] = {}
-        self._systems: dict[BaseSources, RealSystem] = {}
+        self._systems: dict[tuple[BaseSources, bool], RealSystem] = {}
         self._comparable: dict[tuple[str, str], Any] = {}
 
     def point(self, index: int) -> Point:
@@ -104,10 +104,11 @@ class PointScenarios:
         return Simulated(seed, *tables)
 
     def real_system(self, index: int) -> RealSystem:
-        sources = self.parts.base.sources_of(self.point(index).values)
-        if sources not in self._systems:
-            self._systems[sources] = self.scenario(index)._real_system
-        return self._systems[sources]
+        values = self.point(index).values
+        kind = self.parts.base.sources_of(values), LEASE in values
+        if kind not in self._systems:
+            self._systems[kind] = self.scenario(index)._real_system
+        return self._systems[kind]
 
     def table(self, name: str, index: int) -> Any:
         """Return one table of `simulated`, such as "timeouts"."""

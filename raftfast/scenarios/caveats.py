@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from .._util.limits import ns
 from .._util.wording import joined, time
+from . import preset
 from .sites import vital_places
 
 if TYPE_CHECKING:
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
+_ON_STABILITY = ("the cluster keeps running", "servers stall or are cut off")
+_ON_OUTAGES = "stalls or cuts cause outages"
 _LONG_CUTS_MIN = 0.01  # Rarer cuts hardly show in the percentiles of a run.
 _FEW_TIMEOUTS = 5
 _NARROW_MS = 2.0
@@ -59,6 +62,7 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "all servers start": _all_servers_start_alike,
     "links are cut": lambda simulated: _has_event(simulated, *_CUTS),
     "servers stall or are cut off": lambda simulated: _has_event(simulated, *_CUTS, *_STALLS),
+    _ON_OUTAGES: lambda simulated: _has_event(simulated, *_CUTS, *_STALLS),
     "leadership is transferred": lambda simulated: _has_event(simulated, "transfer"),
     "servers have priorities": lambda simulated: simulated.protocol.priority != "none",
     "clients are left out": lambda simulated: simulated.clients.lease == "none",
@@ -72,6 +76,20 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "timeouts are hardly random": _has_narrow_timeouts,
 }
 """The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
+
+
+def stall_notes(names: Iterable[str | None], *, shows_outages: bool = True) -> list[str]:
+    """Return the notes of these presets for a report on stability or needless elections.
+
+    Such a report simulates a running cluster with stalls, whatever the scenario's own keys are.
+    """
+    conditions = (*_ON_STABILITY, _ON_OUTAGES) if shows_outages else _ON_STABILITY
+    notes = []
+    for name in dict.fromkeys(names):
+        if name in preset.names():
+            caveats = preset.describe(name).caveats
+            notes += [caveats[condition] for condition in conditions if condition in caveats]
+    return list(dict.fromkeys(notes))
 
 
 def priority_caveats(simulated: Simulated) -> Iterator[str]:

@@ -11,7 +11,7 @@ from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
 from .help import LongCommand, heading
-from .messages import print_advice
+from .messages import advise_once, print_advice
 from .option_types import integer_parser
 from .options import RunOptions, examples, run_options
 from .output import plot_options, show
@@ -65,8 +65,11 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
     if scenario.strategy_note:
         print_advice(scenario.strategy_note)
     from ..output.reports.trace import TraceReport
+    from ..runs.problems import problem_notes, warn_of_problems
     from ..runs.traces.trace import trace
 
+    warn_of_problems({"": scenario})
+    advise_once(problem_notes({"": scenario}))
     if isinstance(trial, int):
         transcript = trace(scenario, trial, run_args.seed)
     else:

@@ -23,9 +23,17 @@ _TRIALS = 20
 
 def warn_of_problems(sides: Mapping[str, Scenario]) -> None:
     """Warn once of each problem, and name the sides that have it if there are several."""
-    found = {name: failures(side, side._real_system) for name, side in sides.items()}
-    for text in problem_texts(found):
+    for text in _failure_texts(sides):
         warnings.warn(text, Notice, stacklevel=4)
+
+
+def failure_notes(sides: Mapping[str, Scenario]) -> list[str]:
+    """Return the warnings of `warn_of_problems` as sentences that follow a report's verdict."""
+    return [as_sentence(text) for text in _failure_texts(sides)]
+
+
+def _failure_texts(sides: Mapping[str, Scenario]) -> list[str]:
+    return problem_texts({name: failures(side, side._real_system) for name, side in sides.items()})
 
 
 def problem_notes(sides: Mapping[str, Scenario]) -> list[str]:

@@ -19,6 +19,7 @@ from ..._util.wording import (
     percent,
     time as time_text,
 )
+from ...runs.problems import failure_notes
 from ...runs.result import Result
 from ...runs.stable_leaders import count_without_quorum
 from ...scenarios.caveats import time_limit_caveat, timely_events
@@ -126,7 +127,12 @@ class RunReport(Report):
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         headline = Strong(self._interruption() + self._headline())
-        summary = [headline, *self._lost_quorum(), *self._short_limit()]
+        summary = [
+            headline,
+            *failure_notes({"": result.scenario}),
+            *self._lost_quorum(),
+            *self._short_limit(),
+        ]
         outages = self._outage_notes() + leases
         footer = [*few_trials(result.trials), *self._long_run(), effort, *self.repeat()]
         sections: list[list[Item]] = [

@@ -38,6 +38,8 @@ def behaviour_corrections(
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
     if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
         yield "the counts of pre-campaigns and messages, which no longer depend on other trials"
+    if is_before(version, "0.12.0") and _may_return_during_catch_up(simulated):
+        yield "the catch-up wait, which now ends when the old leader can respond"
     if is_before(version, "0.11.0") and has_end_at_an_event(simulated):
         yield "the end of a for_ms, which now precedes the events of the same moment"
     if is_before(version, "0.11.0") and has_meeting_disk_stalls(simulated):
@@ -91,6 +93,13 @@ def _loses_many_pre_votes(simulated: Simulated) -> bool:
     retry_ms = (timeouts.candidate_ms or timeouts.election_ms)[0]
     losing_ms = (cluster.votes_needed - 1) * timeouts.election_ms[1]
     return 2 * losing_ms >= _SHARED_PRE_CAMPAIGNS * retry_ms
+
+
+def _may_return_during_catch_up(simulated: Simulated) -> bool:
+    events = simulated.scenario.event
+    silences = any(event.do in ("pause", "isolate", "partition", "block") for event in events)
+    can_end = len(events) > 1 or any(event.for_ms or event.every_ms for event in events)
+    return simulated.protocol.catch_up_ms > 0 and silences and can_end
 
 
 def _has_instance_of_rules(simulated: Simulated) -> bool:

@@ -10,7 +10,7 @@ from ...scenarios.description import find_preset
 from ...scenarios.preset import is_before
 from .spec import Spec
 
-_TABLES = ("cluster", "scenario", "stop")
+_TABLES = ("cluster", "protocol", "scenario", "stop")
 
 
 def corrections_since(spec: Spec, version: str) -> list[str]:

@@ -92,9 +92,14 @@ def has_heartbeats(preset: str | None) -> bool:
     return preset not in _tables()["without_heartbeats"]
 
 
-def is_movable(setting: str, comparison: str) -> bool:
-    """Return whether another setting of the real system can move a setting's declared limit."""
+def has_movable_max(setting: str) -> bool:
+    """Return whether another setting of the real system can raise a setting's declared maximum."""
+    return any(limit.replaces == setting and limit.max != math.inf for limit in _all_limits())
+
+
+def heartbeats_to_exceed(setting: str) -> float:
+    """Return the number of heartbeat intervals that replaces a setting's declared `above`, or 0."""
     for limit in _all_limits():
-        if limit.replaces == setting:
-            return comparison == ("above" if limit.max == math.inf else "at most")
-    return False
+        if limit.replaces == setting and isinstance(limit.above, dict):
+            return limit.above["heartbeat_ms"]
+    return 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..scenarios.caveats import late_events
+from ..scenarios.caveats import late_events, stall_notes
 from ..scenarios.event_warnings import cumulative_partition_warnings
 from ..scenarios.scenario import Scenario
 from ..sweeps.heartbeats import rounding_notes
@@ -15,7 +15,8 @@ from .run import equal_timeouts
 _CAVEAT_POINTS = 20
 
 
-def warn(spec: Spec) -> None:
+def warn(spec: Spec, *, dry_run: bool, has_stalls: bool) -> list[str]:
+    """Print the warnings, except for the notes that the report may state. Return those notes."""
     advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
     _warn_equal_timeouts(spec)
     _warn_late_events(spec)
@@ -25,7 +26,9 @@ def warn(spec: Spec) -> None:
         scenario = spec.scenario(point)
         notes += cumulative_partition_warnings(scenario)
         notes += scenario._model_caveats  # The report states the problems of its own points.
-    advise_once(notes)
+    on_stalls = stall_notes(spec._real_system(point).preset for point in caveat_points)
+    advise_once(note for note in notes if dry_run or note not in on_stalls)
+    return [note for note in on_stalls if has_stalls or note in notes]
 
 
 def _warn_equal_timeouts(spec: Spec) -> None:

@@ -23,8 +23,9 @@ from ..output.reports.document import (
 )
 from ..output.reports.rates import crashes_text, rate_text, stalls_text
 from ..runs.long_run.stalls import stall_tables
-from ..runs.problems import failures, problem_texts
+from ..runs.problems import failure_notes, failures, problem_texts
 from ..scenarios import preset
+from ..scenarios.caveats import stall_notes
 from ..scenarios.formulas import HISTORY, names_in
 from ..scenarios.named_strategies import all_strategies
 from ..scenarios.problems import as_sentence, find_problems
@@ -155,7 +156,10 @@ class LeaderboardReport(Report):
         if self.failed:
             names = [standing.strategy for standing in self.failed]
             texts.append(f"{joined(names)} failed the checks; see below.")
+        texts += failure_notes(board.environments)
         texts += self._problems()
+        presets = (scenario._real_system.preset for scenario in board.environments.values())
+        texts += stall_notes(presets, shows_outages=False)
         texts += self._verification()
         for standing in self.ranked:
             if standing.place == 1:
@@ -175,7 +179,7 @@ class LeaderboardReport(Report):
     def _problems(self) -> list[str]:
         """Return the real system's objections to the scaled timeouts of the winners."""
         winners = [standing.strategy for standing in self.ranked if standing.place == 1]
-        # The command has already warned of the environments in which no leader lasts.
+        # The report has already named the environments in which no leader lasts.
         warned = set()
         for environment in self.board.environments.values():
             warned |= {problem.rule for problem in failures(environment, environment._real_system)}

@@ -13,7 +13,7 @@ from ..._util import moved
 from ..._util.aliases import Progress
 from ..._util.wording import counted
 from ...comparisons.metrics import is_rate
-from ...scenarios.caveats import failover_notes
+from ...scenarios.caveats import failover_notes, stall_notes
 from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.best_points import BestPoints
 from ...sweeps.analysis.bins import Span
@@ -155,7 +155,7 @@ class BestPointsReport(Report):
         if not width:
             return self._html_document()
         if self.ranking.shows_ranges:
-            advice = [*self._trials_advice(), _POINTS_ADVICE]
+            advice = [*self.preset_notes(), *self._trials_advice(), _POINTS_ADVICE]
             return Document([self._reservation(), *regions(self.ranking), advice, self.unfinished])
         recommendation = self.recommendation
         points = []
@@ -189,11 +189,20 @@ class BestPointsReport(Report):
         """Return notes on the effects that the best points' results do not include."""
         spec = self.result.spec
         report = self.recommendation
-        already_shown = report.model_caveats if report else []
+        already_shown = [*report.model_caveats, *report.text.preset_notes()] if report else []
         notes = problem_notes(spec, self._listed_points(), report.stated_rules if report else ())
         if any(is_failover(name) for name in self.ranking.shown):
             notes += failover_notes(spec.kinds)
+        notes += self.preset_notes()
         return [note for note in notes if note not in already_shown]
+
+    def preset_notes(self) -> list[str]:
+        """Return all notes of the presets that this report states."""
+        notes = self.recommendation.text.preset_notes() if self.recommendation else []
+        if self.result.table.added:
+            systems = (self.result.spec._real_system(row["point"]) for row in self.ranking.rows)
+            notes += stall_notes(system.preset for system in systems)
+        return list(dict.fromkeys(notes))
 
     def _listed_points(self) -> list[int]:
         return [row["point"] for row in self.ranking.rows] if self._lists_points else []

@@ -15,7 +15,7 @@ from ...comparisons.winner import GROUPS_MAX
 from ...scenarios.caveats import time_limit_caveat
 from ...sweeps.export import as_text
 from . import metrics
-from .comparison_notes import comparison_caveats, comparison_notes
+from .comparison_notes import comparison_caveats, comparison_failures, comparison_notes
 from .comparison_summary import DETAILED_MAX, ComparisonSummary, Pairs, group_name
 from .descriptions import describe, describe_strategy, fault_lines
 from .document import CodeText, Document, Figure, Hint, Item, Report, Strong, Table, Topic, TwoLines
@@ -64,6 +64,8 @@ class ComparisonReport(Report):
                 sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
             # Put this table first: choosing depends on both failover time and needless elections.
             sections.insert(0, trade_off_section(self.compared, self.summary.label))
+        verdict, *details = sections[0]
+        sections[0] = [verdict, *comparison_failures(self.summary), *details]
         names = [name for name, result in results.items() if result.scenario.late_events]
         if names:
             # Put this warning before the verdict, as a scenario that escapes its fault looks best.

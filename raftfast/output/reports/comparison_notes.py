@@ -11,7 +11,7 @@ from ..._util.wording import counted, joined, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.verdicts import round_up_trials
-from ...runs.problems import problem_notes
+from ...runs.problems import failure_notes, problem_notes
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.named_strategies import has_custom_timeouts
@@ -20,9 +20,16 @@ from . import metrics
 from .comparison_summary import DETAILED_MAX, ComparisonSummary, Pairs
 from .descriptions import few_trials
 from .document import Hint
+from .trade_offs import preset_notes
 
 _EQUAL_RATIO = 1.05
 """Typical timeouts count as equal up to this ratio."""
+
+
+def comparison_failures(summary: ComparisonSummary) -> list[str]:
+    """Return a sentence on each reason why a side cannot keep a leader."""
+    results = summary.results
+    return failure_notes({summary.label(name): results[name].scenario for name in results})
 
 
 def comparison_caveats(summary: ComparisonSummary) -> list[str]:
@@ -44,9 +51,11 @@ def comparison_notes(summary: ComparisonSummary) -> list[str]:
     labelled = {summary.label(name): result.scenario for name, result in summary.results.items()}
     notes += problem_notes(labelled)
     caveats = {name: scenario._model_caveats for name, scenario in labelled.items()}
+    already_shown = preset_notes(compared) if compared.prices else []
     for text in dict.fromkeys(text for texts in caveats.values() for text in texts):
         names = [name for name, texts in caveats.items() if text in texts]
-        notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
+        if text not in already_shown:
+            notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
     strategies = {scenario.strategy for scenario in scenarios}
     if len(strategies) > 1 and len({scenario.network for scenario in scenarios}) > 1:
         notes.append("The scenarios differ in their network as well as in their strategy.")

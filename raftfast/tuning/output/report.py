@@ -19,7 +19,14 @@ from ..places import PROFILES
 from ..recommendation import Option, Recommendation
 from .findings import describe_leader_changes, diagnosis, open_questions
 from .headline import headline, observed_period
-from .remarks import check_command, current_settings, describe_evidence, problem_notes, remarks
+from .remarks import (
+    check_command,
+    current_settings,
+    describe_evidence,
+    problem_notes,
+    remarks,
+    reservations,
+)
 
 _NAME_MAX = 30
 """The table uses a shorter heading once the setting names total this many characters."""
@@ -44,9 +51,11 @@ class TuningReport(Report):
         settings = Lines(lines, "sh", indent=2 if place is None else 0)
         # If no stall explains the elections, or no stalls are known, there is nothing to compare.
         has_table = advice.reason != "unexplained" and (len(advice.options) > 1 or advice.has_rates)
-        sections: list[list[Item]] = [causes, [summary], [settings] if advice.is_new else []]
+        caveats = reservations(advice)
+        sections: list[list[Item]] = [causes, [summary, *caveats]]
+        sections.append([settings] if advice.is_new else [])
         sections.append([_table(advice, width)] if has_table else [])
-        sections.append(list(remarks(advice)))
+        sections.append([remark for remark in remarks(advice) if remark not in caveats])
         if width is None:
             items = list(chain(*sections))
             items += self.repeat()
@@ -67,7 +76,7 @@ class TuningReport(Report):
             notes += describe_evidence(advice, data)
             notes += data.notes
             notes += open_questions(data)
-        notes += [current_settings(advice), *problem_notes(advice)]
+        notes += [current_settings(advice), *problem_notes(advice), *reservations(advice)]
         leader_changes = None
         if data and describe_leader_changes(data):
             leader_changes = changes(data.elections)

@@ -23,6 +23,8 @@ def changed_settings(
     """Return the old and new value of each changed setting, and the changes of other keys."""
     declared = scenario.declared_settings
     derived_keys = {key for name in scenario.settings for key in declared[name].sets}
+    defaults = {key for name in scenario.settings for key in declared[name].defaults}
+    derived_keys |= {key for key in defaults if not scenario.is_given(key)}
     values = {key: before.scenario[key] for key in derived_keys & before.scenario.keys()}
     try:
         old_values = in_force(

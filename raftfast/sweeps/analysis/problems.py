@@ -10,6 +10,7 @@ import numpy as np
 
 from ..._util.array_types import Ints
 from ...errors import InputError
+from ...runs.problems import failures
 from ...scenarios.problems import Problem, find_problems
 from ..specs.spec import Spec
 from .configurations import ABSENT
@@ -29,12 +30,20 @@ class WorstProblem(NamedTuple):
     is_common: bool
 
 
-def worst_problems(spec: Spec, points: Sequence[int]) -> list[WorstProblem]:
-    """Return each problem of these points once, the most severe first."""
+def worst_problems(spec: Spec, points: Sequence[int], *, draws: bool = False) -> list[WorstProblem]:
+    """Return each problem of these points once, the most severe first.
+
+    With `draws`, the timeouts of a formula or a class are sampled at the first and the last point.
+    """
     by_rule: dict[str, dict[int, Problem]] = {}
     for point in points:
         with suppress(InputError):  # An invalid point of a large sweep has no results anyway.
-            for problem in find_problems(spec.simulated(point), spec._real_system(point)):
+            scenario = spec.simulated(point)
+            system = spec._real_system(point)
+            problems = find_problems(scenario, system)
+            if draws and point in (points[0], points[-1]):
+                problems += failures(scenario, system)
+            for problem in problems:
                 by_rule.setdefault(problem.rule, {})[point] = problem
     worst = []
     for by_point in by_rule.values():
@@ -60,7 +69,9 @@ class ConfigurationProblems:
 
     def of(self, row: int) -> list[WorstProblem]:
         if row not in self._found:
-            self._found[row] = worst_problems(self._spec, self.points(row))
+            # A single configuration gets no stability check that would judge its strategy.
+            is_single = len(self._points) == 1
+            self._found[row] = worst_problems(self._spec, self.points(row), draws=is_single)
         return self._found[row]
 
     def disqualification(self, row: int) -> WorstProblem | None:

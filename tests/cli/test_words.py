@@ -179,7 +179,7 @@ def test_ratis_has_a_setting_for_the_maximum_timeout():
     timeouts = Scenario.of("ratis", heartbeat=20, **{"raft.server.rpc.timeout.max": 200}).timeouts
     assert (timeouts.election_ms, timeouts.heartbeat_ms) == ((150, 200), 20)
     with pytest.raises(InputError, match=r"election\.high"):
-        Scenario.of("openraft", election_timeout_max=900)
+        Scenario.of("nuraft", election_timeout_max=900)
 
 
 @pytest.mark.slow

@@ -133,7 +133,9 @@ def test_the_rank_is_the_number_of_longer_logs() -> None:
 
 def test_a_server_can_have_its_own_timeouts() -> None:
     servers = [{"id": 3, "election_ms": [50, 60]}]
-    result = raftfast.run(Scenario.from_dict({"timeouts": {"server": servers}}), 2000)
+    result = raftfast.run(
+        Scenario.from_dict({"timeouts": {"server": servers, "heartbeat_ms": 20}}), 2000
+    )
     assert (result.samples["leader"] == 3).all()
     assert result.samples["detect_ms"].max() < 60
 

@@ -99,6 +99,7 @@ EXTREMES = {
 
 
 @pytest.mark.sampled
+@pytest.mark.filterwarnings("ignore:.*no leader would last")
 @pytest.mark.parametrize("name", EXTREMES)
 def test_both_backends_agree_and_safety_holds_in_extreme_scenarios(both, name):
     seed = 2**64 - 1 if name == "saturated" else 1

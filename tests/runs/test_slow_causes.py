@@ -49,7 +49,10 @@ SUSPECTS = {
     ),
     "timeouts.timer, with a new": ({"preset": "ratis"}, lambda config: config.timers.free_running),
     "timeouts.timer, with its": ({"preset": "mongodb"}, lambda config: config.timers.jitter_window),
-    "timeouts.poll_ms": ({"preset": "braft"}, lambda config: config.poll_range[1]),
+    "timeouts.poll_ms": (
+        {"preset": "braft", "timeouts.poll_ms": [1000, 2000], "protocol.check_quorum": False},
+        lambda config: config.poll_range[1],
+    ),
     "the strategy phi-accrual": ({"strategy": "phi-accrual"}, lambda config: config.strategy.kind),
 }
 

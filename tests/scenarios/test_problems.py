@@ -8,14 +8,20 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.scenarios import preset
+from raftfast.scenarios import preset, problems as rules
 from raftfast.scenarios.problems import Severity, find_problems
 from raftfast.scenarios.system_limits import system_limits
+from raftfast.tuning.choices import Choices
 
 from ..support.command import raftfast as run_command
 
 UNADVISED, NEEDS, REFUSED, FAILS = Severity
 NO_LEADER = "so no leader would last"
+
+
+def members(count):
+    return {"nodes": count, "learners": list(range(7, count))}
+
 
 LIMITS = [
     # The preset, keys that just meet a limit, keys that just break it, and the problem.
@@ -25,7 +31,33 @@ LIMITS = [
     ("k3s", {"latency": 250}, {"latency": 260}, UNADVISED, "which is 5.2 s here"),
     ("consul", {"timeouts.scale": 0.4}, {"timeouts.scale": 0.5}, REFUSED, "a whole number"),
     ("consul", {"latency": 25}, {"latency": 26}, UNADVISED, "at most 50 ms"),
-    ("vault", {"election.low": 3000}, {"election.low": 2000}, REFUSED, "leader lease of 2.5 s"),
+    ("vault", {"election.low": 3000}, {"election.low": 2000}, NEEDS, "vary performance_multiplier"),
+    ("vault", {}, {"election.low": 2000, "check_quorum_ms": 2500}, REFUSED, "lease of 2.5 s"),
+    ("etcd-2.3", {"heartbeat": 200}, {"heartbeat": 201}, REFUSED, "5 heartbeat intervals"),
+    ("mongodb", members(50), members(51), REFUSED, "51 members"),
+    ("pysyncobj", {"heartbeat": 133}, {"heartbeat": 134}, REFUSED, "3 times"),
+    (
+        "pysyncobj",
+        {"heartbeat": 50, "raftMinTimeout": 151},
+        {"raftMinTimeout": 300},
+        REFUSED,
+        "3 times",
+    ),
+    ("default", {"election.low": 51}, {"election.low": 50}, FAILS, NO_LEADER),
+    ("redis-cluster", {}, {"election.low": 40}, NEEDS, "no setting for its election timeout"),
+    ("rethinkdb", {}, {"election.high": 1500}, NEEDS, "no setting for its election timeout"),
+    ("nomad", {"raft_multiplier": 3}, {"heartbeat": 150}, NEEDS, "follows raft_multiplier"),
+    ("ratis", {"raft.server.rpc.timeout.min": 333}, {"heartbeat": 50}, NEEDS, "its heartbeat"),
+    ("braft", {"election_timeout_ms": 70}, {"election.low": 3000}, NEEDS, "its candidates'"),
+    ("openraft", {"timeouts.scale": 8 / 7}, {"election.high": 1000}, NEEDS, "its candidates'"),
+    *(
+        (name, {}, {"heartbeat": 20}, NEEDS, "no setting for its heartbeat")
+        for name in ("consul", "openbao", "kafka", "rabbitmq-ra", "redis-cluster", "rethinkdb")
+    ),
+    *(
+        (name, {}, {"candidate_ms": [5000, 7000]}, NEEDS, "no setting for its candidates'")
+        for name in ("consul", "etcd", "cockroachdb", "rabbitmq-ra")
+    ),
     ("vault", {"timeouts.scale": 2}, {"performance_multiplier": 11}, UNADVISED, "at most 10"),
     ("hashicorp-raft", {"election.low": 500}, {"election.low": 499}, REFUSED, "LeaderLease"),
     ("hashicorp-raft", {"LeaderLeaseTimeout": 75}, {"LeaderLeaseTimeout": 74}, FAILS, NO_LEADER),
@@ -73,6 +105,61 @@ def test_every_rule_in_the_data_is_tested():
     assert broken >= {limit.text for name in preset.names() for limit in system_limits(name)}
 
 
+def test_every_rule_names_known_quantities():
+    for name in preset.names():
+        scenario = Scenario.preset(name)
+        known = {"given_lease_ms", "default_lease_ms", *scenario.declared_settings}
+        known.update(rules._quantities(scenario, scenario.timeouts, scenario.protocol))
+        for limit in system_limits(name):
+            bounds = [limit.min, limit.above, limit.max, *limit.one_of]
+            others = [other for bound in bounds if isinstance(bound, dict) for other in bound]
+            assert {limit.value, *others} <= known, name
+
+
+@pytest.mark.parametrize("name", ["hashicorp-raft", "kafka", "cockroachdb-leader-leases", "paper"])
+def test_candidates_may_have_their_own_timeout_if_the_system_allows_it(name):
+    assert problems(Scenario.of(name, candidate_ms=[3000, 6000])) == []
+
+
+def test_only_the_point_that_gives_a_lease_is_refused():
+    short = {"election": [1000, 2000]}
+    points = [short, {**short, "check_quorum_ms": 2500}]
+    spec = raftfast.Spec.from_dict({"base": {"preset": "consul"}, "point": points})
+    found = [find_problems(spec.simulated(point), spec._real_system(point)) for point in (0, 1)]
+    assert [problem.severity for (problem,) in found] == [NEEDS, REFUSED]
+
+
+def test_no_problem_quotes_a_negative_setting():
+    problem = problems(Scenario.of("braft", election=500))[0]
+    assert problem.severity == REFUSED
+    assert problem.sentence.startswith("No election_timeout_ms gives")
+
+
+@pytest.mark.parametrize("name", ["nuraft", "openraft", "openraft-0.9.9", "braft", "kafka"])
+def test_election_high_is_offered_only_if_it_is_the_maximum(name):
+    error = run_command("run", name, "-p", "rpc_timeout_max=1000").stderr
+    assert "does not simulate" in error
+    assert ("election.high" in error) == (name == "nuraft")
+
+
+@pytest.mark.parametrize(("heartbeat_ms", "lowest_ms"), [(20, 100), (200, 700)])
+def test_tune_follows_the_heartbeat_of_pysyncobj(heartbeat_ms, lowest_ms):
+    assert Choices(Scenario.of("pysyncobj", heartbeat=heartbeat_ms)).values[0] == lowest_ms
+
+
+@pytest.mark.parametrize("options", ["-q", "--format md"])
+def test_a_comparison_says_before_its_table_that_no_leader_lasts(options):
+    line = f"compare -L election=150..300,30..60 -n 50 {options}"
+    text = " ".join(run_command(*line.split()).stdout.split())
+    assert text.index("faster") < text.index(NO_LEADER) < text.index("election_ms.mean")
+
+
+def test_trace_states_the_problems():
+    line = "trace mongodb -p nodes=9 -p formula=900+u --trial 0 --summary"
+    errors = run_command(*line.split()).stderr
+    assert errors.count("9 voting members") == errors.count(NO_LEADER) == 1
+
+
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     ("keys", "words"),
@@ -92,8 +179,8 @@ def test_each_command_states_a_problem_once(tmp_path, untimed_checks, command, k
     done = run_command(name, *keys.split(), *options, "-n", "20", cwd=tmp_path)
     counts = [" ".join(text.split()).count(words) for text in (done.stderr, done.stdout)]
     assert done.returncode == 0
-    if words == NO_LEADER:  # A sweep's report must also be complete without the warning.
-        assert counts[0] == 1 and counts[1] <= (name == "sweep")
+    if words == NO_LEADER:  # The report must also be complete without the warning.
+        assert counts == [1, 1]
     else:
         assert sum(counts) == 1
 

@@ -374,7 +374,7 @@ def test_a_note_names_the_second_setting_that_changes(name, setting, second):
     assert default.replace(**{setting: default.value(setting)}).caveats == default.caveats
 
 
-@pytest.mark.parametrize("override", ["raft.server.rpc.timeout.max=300", "election=200..300"])
+@pytest.mark.parametrize("override", ["raft.server.rpc.timeout.max=300", "election=250..300"])
 def test_no_note_names_a_second_setting_that_the_user_overrides(override):
     scenario = Scenario.preset("ratis").overridden(["raft.server.rpc.timeout.min=250"])
     assert scenario.overridden([override]).caveats == []

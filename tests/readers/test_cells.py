@@ -83,3 +83,8 @@ def test_the_decimal_places_of_a_number_are_detected():
 def test_a_unit_counts_only_where_it_describes_the_values(heading, title, unit_ms):
     unit = named_unit(FILE, heading, [title], "")
     assert (unit and unit.ms) == unit_ms
+
+
+def test_plain_numbers_are_read_as_they_are_beside_other_cells():
+    cells = ["1.000", "12", "0.50", "123.456", "007"]
+    assert numbers_in(cells) == numbers_in([*cells, "n/a"])[:-1]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import random
+from types import SimpleNamespace
 
 import pytest
 
@@ -80,3 +82,17 @@ def test_the_time_left_allows_for_a_slow_last_point(monkeypatch):
     left.measure(1)
     assert left.seconds(300, 1) == pytest.approx(100 * (5 + 7 + 1001))
     assert left.seconds(50, 2) == pytest.approx(50 * 1001)
+
+
+@pytest.mark.parametrize(("workers", "seconds"), [(1, 1 + 4 * 2), (2, 1 + 2 * 2), (16, 1 + 2)])
+def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
+    timed = []
+    monkeypatch.setattr(
+        "raftfast.sweeps.stall_metrics.measure_stalls", lambda *x: timed.append(x[2])
+    )
+    monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
+    monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
+    spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})
+    trials = estimate.TimeEstimate(1, True, list(range(12)))
+    assert estimate.with_stalls(trials, spec, 12, {}, workers)[:2] == (seconds, True)
+    assert sorted(timed) == [3, 8]

@@ -61,6 +61,8 @@ class SweepProgress:
         trials_running: How many of the remaining trials have been run but not yet returned.
         stalled: How many points have been simulated with stalls, and how many need to be. It is
             None until all trials are done.
+        checks: With `refine`, the number of finished stability checks between the two sweeps, and
+            otherwise None. The counts then start again for the finer sweep.
     """
 
     points: int
@@ -70,6 +72,7 @@ class SweepProgress:
     trials_left: int = 0
     trials_running: float = 0.0
     stalled: tuple[int, int] | None = None
+    checks: int | None = None
 
 
 OnProgress = Callable[[SweepProgress], None]

@@ -26,7 +26,9 @@ from .metrics import is_failover
 from .point_cells import key_names
 from .recommendation_caveats import Caveats
 from .recommendation_text import RecommendationText
+from .refinement import refinement_sentences
 from .sweep_facts import facts, faults, stall_facts
+from .tied_sweep import tied_sweep
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
@@ -88,7 +90,10 @@ class RecommendationReport(Report):
         advice = [*caveats.faster(), *caveats.next_sweep(), *self._single_condition()]
         sentences = [*caveats.omissions(), *caveats.noise_caveats()]
         more_trials = self._more_trials()
-        if more_trials:
+        if narrower := tied_sweep(self.recommendation, self.command):
+            sentences.append(narrower[0])
+            more_trials = list(narrower[1])
+        elif more_trials:
             added = (self.recommendation.trials_to_settle or 0) - self.recommendation.trials
             exception = ", except for the stall metrics" if caveats.involve_stall_metrics else ""
             time = Pace(self.recommendation.trial_s).aside(added)
@@ -98,7 +103,8 @@ class RecommendationReport(Report):
         first = [Strong(" ".join(self.text.sentences())), *self._how_to_check()]
         second = [" ".join(advice)] if advice else []
         third = [" ".join(sentences), *more_trials] if sentences else []
-        return [first, second, third, self.model_caveats]
+        refined = " ".join(refinement_sentences(self.recommendation))
+        return [first, [refined] if refined else [], second, third, self.model_caveats]
 
     @property
     def hints(self) -> int:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from functools import cached_property
 
 import numpy as np
 
+from ..._util.arguments import is_command
 from ..._util.wording import counted, joined, number, plural, time_text
 from ...scenarios.faults import has_lasting_fault
 from ...scenarios.short_keys import short_name
@@ -15,12 +17,15 @@ from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.close_calls import CloseCall
 from ...sweeps.analysis.next_sweep import (
+    Gap,
     Rejected,
     faster_rejected,
+    gaps_to_invalid,
     lacks_stability,
     open_edges,
     safer_extensions,
 )
+from ...sweeps.analysis.refinement import NotRefinableError, Refinement, plan_refinement
 from ...sweeps.analysis.regret import BAND, TIES_NAMED
 from .configuration_names import (
     condition_text,
@@ -97,20 +102,40 @@ class Caveats:
             return []
         if lacks_stability(recommendation):
             return [self._safer_values()]
-        if self.rejected is None:
-            return self._values_beyond()
-        if self.rejected.gap is None:
-            return []
-        key, low, high = self.rejected.gap
-        ends = joined([value_text(end, key=key) for end in (low, high)])
-        return [f"Try {short_name(key)} between {ends}."]
+        if not self._gaps:
+            return [] if self.rejected else self._values_beyond()
+        key = self._gaps[0].key
+        ends = min(gap.low for gap in self._gaps), max(gap.high for gap in self._gaps)
+        advice = (
+            f"Try {short_name(key)} between {joined([value_text(end, key=key) for end in ends])}"
+        )
+        if self.refinement:
+            advice += " with `sweep --refine`" if is_command() else " with sweep(..., refine=True)"
+        return [f"{advice}."]
+
+    @cached_property
+    def refinement(self) -> Refinement | None:
+        """What --refine would do, if it would try new values for this recommendation."""
+        if self.recommendation.is_default:
+            with suppress(NotRefinableError):
+                return plan_refinement(self.recommendation)
+        return None
+
+    @cached_property
+    def _gaps(self) -> list[Gap]:
+        if self.refinement:
+            return self.refinement.gaps
+        if self.rejected and self.rejected.gap:
+            return [self.rejected.gap]
+        winner = self.recommendation.winner
+        return [] if winner is None else list(gaps_to_invalid(self.recommendation, winner))[:1]
 
     @property
     def suggested_keys(self) -> list[str]:
         """The keys that `next_sweep` suggests changing, whatever their effect on the metric."""
         if lacks_stability(self.recommendation):
             return [key for key, _, _ in safer_extensions(self.recommendation)]
-        return [self.rejected.gap[0]] if self.rejected and self.rejected.gap else []
+        return [gap.key for gap in self._gaps[:1]]
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation

@@ -10,6 +10,7 @@ import numpy as np
 
 from ..._util.array_types import Ints
 from ...errors import InputError
+from ...runs.margins import margin_ms
 from ...runs.problems import failures
 from ...scenarios.problems import Problem, find_problems
 from ..specs.spec import Spec
@@ -76,6 +77,9 @@ class ConfigurationProblems:
 
     def disqualification(self, row: int) -> WorstProblem | None:
         return next((found for found in self.of(row) if found.problem.disqualifies), None)
+
+    def margin_ms(self, row: int) -> float:
+        return margin_ms(self._spec.simulated(self.points(row)[0]))
 
 
 class WithinLimits(Screen):

@@ -103,6 +103,8 @@ class SweepRecommendation(Displayed):
         is_unfinished: Whether some of the points in question are not finished.
         omits_slow_writes: Whether an earlier release left slow writes out of the stall metrics.
         trial_s: The time to add one trial to every point, or 0 if it is unknown.
+        needless_per_month: The winner's estimated rate in its worst condition, or None.
+        is_default: Whether this answers the question of `raftfast sweep`, without any options.
     """
 
     _ATTRIBUTES = "setting, rows()"
@@ -138,6 +140,8 @@ class SweepRecommendation(Displayed):
     omits_slow_writes: bool
     trial_s: float = 0.0
     tolerance: Tolerance | None = None
+    needless_per_month: float | None = None
+    is_default: bool = False
 
     def __repr__(self) -> str:
         return f"<SweepRecommendation {self.setting}>"
@@ -145,6 +149,11 @@ class SweepRecommendation(Displayed):
     @property
     def spec(self) -> Spec:
         return self.result.spec
+
+    @cached_property
+    def _runnable(self) -> Spec:
+        """The sweep with the code of its strategies, if that is loaded."""
+        return self.spec.with_code(self.result._codes)
 
     @property
     def columns(self) -> list[str]:
@@ -264,6 +273,9 @@ class SweepRecommendation(Displayed):
             elif chosen == max(values):
                 edges[key] = "largest"
         return edges
+
+    def _was_tried(self, key: str, value: Any) -> bool:
+        return (tuple(value) if isinstance(value, list) else value) in self._tried[key]
 
     @cached_property
     def _tried(self) -> dict[str, set[Any]]:

@@ -110,6 +110,20 @@ def _weakest_run(checks: StabilityChecks, winner: int | None) -> SpikeRun | None
     )
 
 
+def with_estimate(
+    recommendation: SweepRecommendation, checks: StabilityChecks
+) -> SweepRecommendation:
+    """Add the winner's rate of needless elections, from the stall metrics or else the checks."""
+    winner = recommendation.winner
+    if winner is None:
+        return recommendation
+    rates = list(checks.estimates.get(winner, {}).values())
+    for limit in recommendation.limits:
+        if limit.constraint.column == NEEDLESS:
+            rates += limit.estimates.value[winner].tolist()
+    return replace(recommendation, needless_per_month=max(rates, default=None))
+
+
 def with_observed_rates(recommendation: SweepRecommendation) -> SweepRecommendation:
     """Replace the estimated rates of needless elections that a plain run has refuted."""
 

@@ -1,0 +1,83 @@
+"""Advises sweeping only the tied configurations, if they are a small part of the sweep."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import Any
+
+from ..._util.arguments import is_command
+from ...scenarios.named_strategies import without_hash
+from ...scenarios.notation import as_typed
+from ...scenarios.short_keys import short_name
+from ...sweeps.analysis.recommendation import SweepRecommendation
+from ...sweeps.storage.database import MEMORY, is_database
+from .descriptions import shell, with_option
+from .document import Lines
+
+_TIED_FRACTION_MAX = 0.25
+
+
+def tied_sweep(
+    recommendation: SweepRecommendation, command: Sequence[str]
+) -> tuple[str, list[Lines]] | None:
+    """Return a sentence and its command, or None if all points should get more trials."""
+    trials = recommendation.trials_to_settle
+    tied = recommendation.decision.tied
+    if trials is None or recommendation.is_unfinished or not tied:
+        return None
+    if 1 + len(tied) >= _TIED_FRACTION_MAX * len(recommendation.points):
+        return None
+    advice = "To settle this, sweep only the best configurations"
+    spec = recommendation.spec
+    separate = {axis.keys for axis in spec.parts.axes}
+    if spec.parts.sampling or not all((key,) in separate for key in recommendation.choices):
+        return f"{advice}, with {trials:,} trials each.", []
+
+    values = _best_values(recommendation)
+    unit_ms = spec.parts.base.time_unit_ms  # Otherwise, faults would shrink with the timeouts.
+    changed = f"{advice}. Repeat the original sweep in a new file, with these changes:"
+    if not is_command():
+        unit = f", time_unit={unit_ms:g}" if unit_ms else ""
+        return changed, [Lines([f"vary={{..., {str(values)[1:]}, trials={trials}{unit}"])]
+    options = ["-p", f"time_unit={unit_ms:g}"] if unit_ms else []
+    for key, column in values.items():
+        options += ["-L", f"{short_name(key)}={','.join(as_typed(key, value) for value in column)}"]
+    if "sweep" not in command[:2] or is_database(command[2]):
+        return changed, [Lines(shell([*options, "-n", str(trials)]))]
+    words = with_option(_without_choices(recommendation, command) + options, "-n", str(trials))
+    path = recommendation.result._store.path
+    if path != MEMORY:
+        words = with_option(words, "-o", f"{os.path.splitext(path)[0]}.tied.db")
+    return f"{advice}, with more trials:", [Lines(shell(words))]
+
+
+def _best_values(recommendation: SweepRecommendation) -> dict[str, list[Any]]:
+    """Return the values of the rows that may win, and of the rows that regrets refer to."""
+    decision = recommendation.decision
+    rows = {int(decision.order[0]), *decision.tied, *decision.leaders.tolist()}
+    if decision.best_clear_pass is not None:
+        rows.add(decision.best_clear_pass)
+    if decision.borderline_fail:
+        rows.add(decision.borderline_fail.configuration)
+    values: dict[str, list[Any]] = {key: [] for key in recommendation.choices}
+    for row in sorted(rows):
+        for key, stored in recommendation.setting_at(row).items():
+            value = without_hash(stored) if isinstance(stored, str) else stored
+            if value not in values[key]:
+                values[key].append(value)
+    return values
+
+
+def _without_choices(recommendation: SweepRecommendation, command: Sequence[str]) -> list[str]:
+    words: list[str] = []
+    for word in command:
+        is_axis = bool(words) and words[-1] in ("-L", "-P")
+        if (
+            is_axis
+            and recommendation.result._expanded(word.partition("=")[0]) in recommendation.choices
+        ):
+            words.pop()
+        elif word != "--refine":
+            words.append(word)
+    return words

@@ -1,0 +1,137 @@
+"""Plans the finer sweep of `sweep --refine`.
+
+The finer sweep is an ordinary sweep with its own results file. It tries all round values in a gap
+at once, so it uses all cores, and does not assume that a longer timeout is always more stable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import groupby
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...runs.long_run.hazards import find_hazards
+from ...scenarios.faults import without_fault
+from ..specs.spec import Spec
+from .next_sweep import Gap, faster_candidates, find_gap, further_values, gaps_to_invalid
+from .recommendation import SweepRecommendation
+from .valid_values import FurtherValues
+
+_BEST = 3
+"""The gaps next to this many configurations count, as a runner-up may have more to gain."""
+
+
+class NotRefinableError(Exception):
+    """There is no finer sweep. The message is a clause that can follow "because"."""
+
+
+class Refinement(NamedTuple):
+    """A coarse recommendation, and the gaps of one key in which a finer sweep has values to try."""
+
+    coarse: SweepRecommendation
+    gaps: list[Gap]
+
+    @property
+    def key(self) -> str:
+        return self.gaps[0].key
+
+    def spec(self) -> Spec:
+        """Return the coarse sweep with other values of the key."""
+        coarse = self.coarse
+        values = [coarse.setting_at(int(coarse.decision.order[0]))[self.key]]
+        added = []
+        for gap in self.gaps:
+            values += [end for end in (gap.low, gap.high) if coarse._was_tried(gap.key, end)]
+            added += [value for value in _new_values(coarse, gap) if value not in added]
+        column = [value for value, _ in groupby(sorted(values + added))]
+        parts = coarse._runnable.parts
+        axes = [
+            replace(axis, columns=(column,)) if self.key in axis.keys else axis
+            for axis in parts.axes
+        ]
+        excludes = (*parts.excludes, *self._unsuitable(added))
+        finer, _ = Spec(replace(parts, axes=tuple(axes), excludes=excludes)).without_conflicts()
+        # Built-in scenarios keep their length, although the longest timeout is now shorter.
+        return finer.with_rules_of(coarse.spec)
+
+    def _unsuitable(self, added: list[Any]) -> Iterator[dict[str, Any]]:
+        """Yield the combinations in which a value does not suit the other choices."""
+        coarse = self.coarse
+        in_grid = {key for axis in coarse.spec.parts.axes for key in axis.keys} - {self.key}
+        seen = set()
+        for row in range(len(coarse.points)):
+            others = {key: value for key, value in coarse.setting_at(row).items() if key in in_grid}
+            if others and repr(others) not in seen and coarse.problems.points(row):
+                seen.add(repr(others))
+                further = further_values(coarse, row, self.key)
+                for value in added:
+                    if not further.is_deployable(value) or _has_spikes(further, value):
+                        yield {**others, self.key: value}
+
+    def safer_value(self, fine: SweepRecommendation) -> Any:
+        """Return the nearest value on the safe side of the refined winner, or None."""
+        chosen = fine.setting_at(int(fine.decision.order[0]))
+        value = chosen[self.key]
+        values = []
+        for recommendation in (fine, self.coarse):
+            for row in np.flatnonzero(recommendation.decision.qualifies).tolist():
+                setting = recommendation.setting_at(row)
+                if setting | {self.key: value} == chosen:
+                    values.append(setting[self.key])
+        gap = self.gaps[0]
+        if self.coarse.setting_at(gap.row)[self.key] == gap.high:
+            return min((other for other in values if other > value), default=None)
+        return max((other for other in values if other < value), default=None)
+
+
+def plan_refinement(coarse: SweepRecommendation) -> Refinement:
+    """Choose the key with the most to gain. Raises NotRefinableError if no value is left to try."""
+    if not coarse.has_choice:
+        raise NotRefinableError("there are no configurations to compare")
+    if coarse.is_unfinished or coarse.result._store.failures() or not coarse.is_safe.all():
+        raise NotRefinableError("some points are unfinished, have failed or are unsafe")
+    if coarse.winner is None or coarse.is_only_for_simulations:
+        raise NotRefinableError("no configuration is recommended for a real cluster")
+    if coarse.unchecked:
+        raise NotRefinableError("stability was not checked")
+    if coarse.spec.parts.sampling:
+        raise NotRefinableError("its points are a random sample")
+    gaps = list(_gaps(coarse))
+    if not gaps:
+        raise NotRefinableError("no untried value lies between the winner and a faster neighbour")
+    separate = [axis.keys for axis in coarse.spec.parts.axes]
+    on_grid = [gap for gap in gaps if (gap.key,) in separate]
+    if not on_grid:
+        raise NotRefinableError(f"{gaps[0].key} is not a separate key of a grid")
+    usable = [gap for gap in on_grid if any(_new_values(coarse, gap))]
+    if not usable:
+        raise NotRefinableError("rare latency spikes may make the faster values unstable")
+    return Refinement(coarse, [gap for gap in usable if gap.key == usable[0].key])
+
+
+def _gaps(coarse: SweepRecommendation) -> Iterator[Gap]:
+    """Yield the gaps next to the best configurations, beginning with the fastest neighbour."""
+    best = list(filter(coarse.qualifies, coarse.decision.order[:_BEST].tolist()))
+    faster = [rejected.row for rejected in faster_candidates(coarse) if rejected.is_better.any()]
+    faster.sort(key=lambda row: np.nanmean(coarse.decision.regrets[row]))
+    for rejected in faster:
+        yield from filter(None, (find_gap(coarse, row, rejected) for row in best))
+    chosen = coarse.setting_at(best[0])
+    for row in best:
+        yield from (gap for gap in gaps_to_invalid(coarse, row) if gap.low < chosen[gap.key])
+
+
+def _new_values(coarse: SweepRecommendation, gap: Gap) -> Iterator[Any]:
+    further = further_values(coarse, gap.row, gap.key)
+    for value in gap.untried_values(coarse):
+        if not _has_spikes(further, value):
+            yield value
+
+
+def _has_spikes(further: FurtherValues, value: Any) -> bool:
+    # Nothing estimates the elections from spikes, and a plain run may cover only days. The fastest
+    # value that passes such a run can still cause dozens of elections a month.
+    return any(find_hazards(without_fault(one)).spikes for one in further.scenarios(value))

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 _BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
+_DOTTED_KEY = re.compile(r"[A-Za-z0-9_.-]+")
 
 
 def file_text(sections: Iterable[list[str]]) -> str:
@@ -17,10 +18,16 @@ def file_text(sections: Iterable[list[str]]) -> str:
 
 def pairs(table: Mapping[str, Any]) -> list[str]:
     """Return a `key = value` line for each key in a table. Keys are quoted if necessary."""
-    return [
-        f"{key if _BARE_KEY.fullmatch(key) else inline(key)} = {inline(value)}"
-        for key, value in table.items()
-    ]
+    return [f"{_key(key)} = {inline(value)}" for key, value in table.items()]
+
+
+def dotted_pairs(keys: Mapping[str, Any]) -> list[str]:
+    """Like `pairs`, but leave a key such as cluster.nodes without quotes."""
+    return [f"{_key(key, _DOTTED_KEY)} = {inline(value)}" for key, value in keys.items()]
+
+
+def _key(key: str, unquoted: re.Pattern[str] = _BARE_KEY) -> str:
+    return key if unquoted.fullmatch(key) else inline(key)
 
 
 def inline(value: Any) -> str:

@@ -11,7 +11,7 @@ import click
 from .._util.command_lines import quoted
 from .._util.files import read_text, whole_file
 from .._util.printable import as_argument
-from .._util.toml import file_text, inline
+from .._util.toml import dotted_pairs, file_text, inline
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
@@ -199,15 +199,18 @@ def _scenario_file(base: ScenarioSource, path: str) -> str:
     values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    given = [f"{key} = {inline(value)}" for key, value in _scenario_keys(base, path).items()]
+    given = dotted_pairs(_scenario_keys(base, path))
     return file_text([given, [advice, *lines]])
 
 
 def _check_file(base: ScenarioSource, path: str) -> str:
+    from ..checks.checklist import validate
     from ..checks.timeout_gate import gate_text
 
     name = preset.label(base.path or "default")
-    return gate_text(name, _scenario_keys(base, path), base.load())
+    text = gate_text(name, _scenario_keys(base, path), base.load())
+    validate(text, path)
+    return text
 
 
 def _scenario_keys(base: ScenarioSource, path: str) -> dict[str, object]:

@@ -35,8 +35,10 @@ _COMMON_KEYS = (
     "timeouts.heartbeat_ms",
     "protocol.pre_vote",
 )
-_PRESET_OR_TABLE = re.compile(r'(?m)^[ \t]*(?:"?(preset)"?\s*=|\[ *(\[?\w+)|(\w+)\.)')
-"""Matches the key `preset`, the header of a table, or the table in a dotted key."""
+_LEADING_NAME = re.compile(r"""(?m)^[ \t\["']*((?<=\[\[)scenario]]|[\w-]+)""")
+"""Matches the first name in a line, and tells a check's [[scenario]] from the table [scenario]."""
+_ASSIGNMENT = re.compile(r"(?m)^[^#=\n]+=")
+_CHECK_NAMES = ("scenario]]", "thresholds", "measured")
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
@@ -84,6 +86,7 @@ def command(
         base = ScenarioSource(path, overrides=overrides)
         path = None
     path = _file_name(path, out, is_check=check)
+    is_named = path is not None
     folder = git.subfolder() if workflow else ""
     if path is None and workflow:
         # GitHub looks only in the root of the repository.
@@ -92,7 +95,7 @@ def command(
     elif path is None:
         path = _default_name(check, measure, base)
     if out is None:
-        _spare_scenario_file(path, base)
+        _spare_scenario_file(path, base, is_named=is_named)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it, or give a new name"
         raise InputError(f"already exists; {remedy}", source=path)
@@ -152,11 +155,11 @@ def _is_base_scenario(word: str | None, has_options: bool, is_check: bool) -> bo
         return False
     if has_options:
         return is_preset_name(word) or os.path.isfile(word)
-    return is_check and _is_scenario_file(word)
+    return is_check and _is_scenario_file(word, is_named=True)
 
 
-def _spare_scenario_file(path: str, base: ScenarioSource | None) -> None:
-    if not _is_scenario_file(path):
+def _spare_scenario_file(path: str, base: ScenarioSource | None, *, is_named: bool) -> None:
+    if not _is_scenario_file(path, is_named=is_named or path == _CLUSTER):
         return
     remedy = "choose another name with -o"
     is_input = base and base.path and os.path.realpath(base.path) == os.path.realpath(path)
@@ -165,20 +168,35 @@ def _spare_scenario_file(path: str, base: ScenarioSource | None) -> None:
     raise InputError(f"is a scenario file that already exists; {remedy}", source=path)
 
 
-def _is_scenario_file(path: str) -> bool:
-    from ..scenarios.schema import TABLES
-
+def _is_scenario_file(path: str, *, is_named: bool) -> bool:
+    """Return whether a file may be a scenario, even one with mistakes."""
     if not os.path.isfile(path):
         return False
     with suppress(InputError):
         ScenarioSource(path).load(warns=False)
         return True
-    # A file that begins like a scenario is the user's scenario, even if it has a mistake.
-    with suppress(InputError):
-        if first := _PRESET_OR_TABLE.search(read_text(path, "a TOML file", most_mib=1)):
-            preset_key, header, dotted = first.groups()
-            return bool(preset_key) or (header or dotted) in TABLES
-    return False
+    try:
+        text = read_text(path, "a TOML file", most_mib=1, any_encoding=True)
+    except InputError:
+        return is_named
+    return _resembles_scenario(text, is_named)
+
+
+def _resembles_scenario(text: str, is_named: bool) -> bool:
+    """Go by the first name that shows the kind of file. Otherwise, a named file needs any key."""
+    from ..sweeps.specs.parser import ONLY_SPEC, is_scenario
+
+    names = _LEADING_NAME.findall(text)
+    # System files and workflows share keys with scenarios, such as `nodes` and `on`.
+    if "preset" not in names and ("command" in names or "runs-on" in names):
+        return False
+    for name in names:
+        if name in (*_CHECK_NAMES, *ONLY_SPEC):
+            return False
+        with suppress(InputError):  # The name is ambiguous.
+            if is_scenario({name: None}):
+                return True
+    return is_named and bool(_ASSIGNMENT.search(text))
 
 
 def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | None:

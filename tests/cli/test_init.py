@@ -1,10 +1,11 @@
-"""`init` spares scenario files, and its check guards against longer and shorter timeouts."""
+"""`init` spares scenario files, and its check guards the timeouts and pre-vote."""
 
 from pathlib import Path
 
 import pytest
 
 import raftfast
+from raftfast.checks.checklist import Checklist
 from raftfast.cli import main
 from raftfast.scenarios import preset
 
@@ -27,6 +28,10 @@ CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
         "[ network ]\nlatency_ms = 10..40\n",
         "network.latency_ms = 10..40\n",
         '"preset" = "etcd"\nnodez = 3\n',
+        "latency = 10..40\n",
+        "nodez = 3\n",
+        "# in µs\nnodes: 3\n",
+        "[[scenario.event]]\ndo = pause\n",
     ],
 )
 @pytest.mark.parametrize(
@@ -42,9 +47,9 @@ CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
     ],
 )
 def test_force_alone_never_replaces_a_scenario_file(line, text):
-    Path("cluster.toml").write_text(text, "utf-8")
+    Path("cluster.toml").write_text(text, "latin-1")
     main(["init", *line.split(), "--force"])
-    assert Path("cluster.toml").read_text("utf-8") == text
+    assert Path("cluster.toml").read_text("latin-1") == text
 
 
 def test_a_scenario_file_is_replaced_if_the_output_option_names_it():
@@ -59,6 +64,39 @@ def test_force_replaces_an_empty_file_and_each_example(option):
     forced = ["init", "a.toml", *option, "--force"]
     assert [main(forced), main(forced), main(forced[:-1])] == [0, 0, 2]
     assert [path.name for path in Path().iterdir()] == ["a.toml"]
+
+
+@pytest.mark.parametrize(
+    ("words", "path", "text"),
+    [
+        ([], "sweep.toml", "mistake = 1"),
+        (["a.toml"], "a.toml", "some notes"),
+        (["a.toml", "--check"], "a.toml", "[[scenario]]\nlatency = 10..40"),
+        (["a.toml", "--measure"], "a.toml", 'nodes = 3\ncommand = "server"'),
+    ],
+)
+def test_force_replaces_a_file_of_another_kind(words, path, text):
+    Path(path).write_text(text, "utf-8")
+    assert main(["init", *words, "--force"]) == 0
+    assert Path(path).read_text("utf-8") != text
+
+
+@pytest.mark.parametrize("key", ["event[0].for_ms=900", "for_ms=900", "name=ours"])
+def test_a_name_or_a_key_of_an_event_applies_only_to_the_first_scenario(key):
+    event = 'scenario.event = [{ do = "pause", who = 0, at_ms = 9, for_ms = 900 }]'
+    Path("cluster.toml").write_text(CLUSTER + event, "utf-8")
+    assert main(["init", "--check", "cluster.toml", "-p", key]) == 0
+    entries = Checklist.load(None).entries
+    first, *added = (entry.scenario.scenario.event[0].for_ms for entry in entries)
+    assert len(added) == 2
+    assert first not in added
+
+
+def test_a_check_that_could_not_be_read_is_not_written(capsys):
+    Path(" a.toml").write_text(CLUSTER, "utf-8")
+    assert main(["init", "--check", " a.toml"]) == 2
+    assert "nothing was written" in capsys.readouterr().err
+    assert not Path("raftfast.toml").exists()
 
 
 def test_force_replaces_the_check_of_a_scenario():
@@ -122,7 +160,7 @@ def test_the_pause_is_left_out_if_no_trial_can_begin_with_a_leader(key, capsys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names())
-def test_the_check_of_a_preset_fails_with_half_and_with_twice_the_timeout(name):
+def test_the_check_of_a_preset_fails_with_other_timeouts_and_without_pre_vote(name):
     assert main(["init", "--check", name, "-o", "raftfast.toml"]) == 0
     assert main(["check", "--save", "b.json", "-n1000", "-j1"]) == 0
     check = ["check", "--against", "b.json", "--allow-changed", "-n1000", "-j1"]
@@ -131,3 +169,7 @@ def test_the_check_of_a_preset_fails_with_half_and_with_twice_the_timeout(name):
     # No leader can last if the timeout is not above the heartbeat interval, so that is an error.
     is_half_valid = timeouts.election_ms[0] / 2 > timeouts.heartbeat_ms
     assert (half, same, twice) == (3 if is_half_valid else 2, 0, 3)
+    has_pre_vote = raftfast.Scenario.of(name).protocol.pre_vote != "off"
+    assert ("rejoin" in Path("raftfast.toml").read_text("utf-8")) == has_pre_vote
+    if has_pre_vote:
+        assert main([*check, "-p", "pre_vote=off", "-n100"]) == 3

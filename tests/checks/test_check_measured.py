@@ -72,6 +72,7 @@ def test_undecided_says_how_many_elections_are_missing(here: Folder) -> None:
     done = here.check("--measured", "few.csv", "--against", "b.json")
     assert done.code == 0
     assert "more elections, in the baseline too, would settle it" in " ".join(done.out.split())
+    assert "measure more elections, for the baseline too" in " ".join(done.out.split())
 
 
 def test_all_files_and_scenarios_are_checked(here: Folder) -> None:

@@ -1,0 +1,54 @@
+"""Says which additional samples could decide the undecided thresholds of a check."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ..comparisons.verdicts import round_up_trials
+from .check_run import CheckRun
+from .power import is_censored
+from .result import CheckResult
+from .thresholds import THROUGHPUT, UNDECIDED
+
+_GROWTH = 10
+"""Ten times the trials usually decide a result that is one standard error from its threshold."""
+_TRIALS_MIN = 10_000
+"""A small sample says little about that distance, so suggest at least the default size."""
+
+
+def sample_advice(run: CheckRun) -> Iterator[str]:
+    trials = 0
+    needs_baseline = False
+    for checked in run.checked:
+        for result in _lacking_samples(checked.results):
+            size = result.trials
+            if checked.reference and result.reference is not None:
+                # The smaller side limits the precision of a difference.
+                size = min(size, checked.reference.trials)
+                needs_baseline |= checked.reference.trials < _GROWTH * size
+            trials = max(trials, _GROWTH * size, result.trials + (result.more_trials or 0))
+    option = f"-n {round_up_trials(max(trials, _TRIALS_MIN))}"
+    if needs_baseline:
+        yield (
+            "The baseline has too few trials to decide every threshold, so a larger -n alone may "
+            "not help. Save the baseline again from before your change with more trials, such as "
+            f"{option}, and check with the same -n."
+        )
+    elif trials:
+        yield f"To decide more thresholds, check again with more trials, such as {option}."
+    elections = (part for part in run.measured if not part.is_benchmark)
+    if results := [result for part in elections for result in _lacking_samples(part.results)]:
+        is_relative = any(result.reference is not None for result in results)
+        also = ", for the baseline too" if is_relative else ""
+        yield f"To narrow the undecided intervals, measure more elections{also}."
+
+
+def _lacking_samples(results: Sequence[CheckResult]) -> Iterator[CheckResult]:
+    """Yield the undecided results, unless the size of the sample is not the cause."""
+    for result in results:
+        if result.status != UNDECIDED or result.metric == THROUGHPUT or is_censored(result):
+            continue
+        evidence = result.evidence
+        is_at_bound = evidence.estimate in (evidence.low, evidence.high)
+        if evidence.estimate is not None and not is_at_bound:
+            yield result

@@ -16,7 +16,7 @@ import sys
 import sysconfig
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from functools import cache, lru_cache, partial
+from functools import cache, cached_property, lru_cache, partial
 from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
@@ -34,6 +34,9 @@ _ASSIGNMENTS = ast.Assign, ast.AnnAssign, ast.AugAssign
 class Contents:
     """Follows names from a strategy through the user's code, but does not look into data.
 
+    With `skips_state`, it ignores two kinds of values that calling the strategy stores: those of
+    cached properties, whose text it follows instead, and the globals that a constructor sets.
+
     Attributes:
         functions: The user's functions that the strategy can reach.
         data: The values that it can reach, and that the hash leaves out.
@@ -43,13 +46,16 @@ class Contents:
             for absolute paths.
     """
 
-    def __init__(self, strategy: object) -> None:
+    def __init__(self, strategy: object, *, skips_state: bool = False) -> None:
         self.functions: list[FunctionType] = []
         self.data: list[object] = []
         self._texts: list[str] = []
         self._assigned: set[str] = set()
         defined = strategy.func if type(strategy) is partial else strategy
         self._package = str(getattr(defined, "__module__", "")).partition(".")[0]
+        self._skips_state = skips_state
+        # The user has constructed an instance, so its globals may hold the user's arguments.
+        self._skips_set_globals = skips_state and isinstance(defined, type | FunctionType)
         constants = []
         visited: dict[int, object] = {}
         pending: list[tuple[str, Any]] = [("", strategy)]
@@ -77,18 +83,29 @@ class Contents:
             self._texts += filter(None, [module_source(value)])
         elif issubclass(kind, type):
             if self._is_users(value.__module__):
-                yield from (("", base) for base in value.__bases__)
-                for name, member in vars(value).items():
-                    if type(member) is FunctionType or not name.startswith("_"):
-                        yield name, member
+                yield from self._class_members(value)
         else:
             attributes = _attributes(value)
             if self._is_users(kind.__module__):
-                yield from [("", kind), *attributes.items()]
+                yield "", kind
+                for name, attribute in attributes.items():
+                    if not self._is_skipped_cache(inspect.getattr_static(kind, name, None)):
+                        yield name, attribute
             elif "__wrapped__" in attributes:  # a function with a cache
                 yield "", attributes["__wrapped__"]
             else:
                 self.data.append(value)
+
+    def _class_members(self, kind: type) -> Iterator[tuple[str, object]]:
+        yield from (("", base) for base in kind.__bases__)
+        for name, member in vars(kind).items():
+            if self._is_skipped_cache(member):
+                yield name, member.func
+            elif type(member) is FunctionType or not name.startswith("_"):
+                yield name, member
+
+    def _is_skipped_cache(self, member: object) -> bool:
+        return self._skips_state and type(member) is cached_property
 
     def _function_members(self, function: FunctionType) -> Iterator[tuple[str, object]]:
         code, scope = function.__code__, function.__globals__
@@ -109,6 +126,8 @@ class Contents:
         used = _names(code, "LOAD_GLOBAL", "LOAD_NAME")
         if code.co_name not in ("__init__", "__post_init__"):
             self._assigned.update(_names(code, "STORE_GLOBAL", "STORE_DEREF", "STORE_ATTR"))
+        elif self._skips_set_globals:
+            self._assigned.update(_names(code, "STORE_GLOBAL"))
         linecache.checkcache(code.co_filename)
         statements = _statements("".join(linecache.getlines(code.co_filename)))
         for name in filter(scope.__contains__, used):

@@ -3,6 +3,7 @@
 import gzip
 import itertools
 import math
+import random
 import subprocess
 import sys
 from pathlib import Path
@@ -293,3 +294,101 @@ def test_check_names_a_changed_source_only_if_it_can_tell(version, is_named):
     code = raftfast.Scenario.of("paper", strategy=Shy).timeouts.code
     assert _has_other_text(code, "Shy@0123456789ab+rules", version) == is_named
     assert not _has_other_text(code, list(code.references)[1], "0.9.0")
+
+
+STATEFUL = """
+from functools import cached_property
+made = 0
+
+class Cached:
+    @cached_property
+    def _step_ms(self): return 4 if self else 5
+    def timeout_ms(self, draw): return draw.uniform_ms + self._step_ms
+
+class SetsGlobal:
+    def __init__(self, limit_ms=1e9):
+        global LIMIT_MS
+        LIMIT_MS = limit_ms
+    def timeout_ms(self, draw): return min(draw.uniform_ms, LIMIT_MS)
+
+class CountsInGlobal:
+    def __init__(self):
+        global made
+        made += 1
+    def timeout_ms(self, draw): return draw.uniform_ms
+
+class CountsInClass:
+    count = 0
+    def __init__(self): CountsInClass.count += 1
+    def timeout_ms(self, draw): return draw.uniform_ms
+
+unread, read = Cached(), Cached()
+read._step_ms
+"""
+
+
+@pytest.fixture
+def stateful(in_tmp_path, monkeypatch):
+    monkeypatch.setattr(stored_code, "_SAMPLE_TRIALS", 2)
+    return defined(STATEFUL, "stateful.py")
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", ["unread", "read", "SetsGlobal", "CountsInGlobal"])
+def test_a_strategy_that_stores_values_merges_and_resumes(stateful, name):
+    for k in (1, 2):
+        swept(stateful[name], 2, f"{k}.db", shard=(k, 2))
+    assert swept(stateful[name], 3, "1.db", shard=(1, 2)) == 1
+    raftfast.merge("r.db", ["1.db", "2.db"]).close()
+    assert swept(defined(STATEFUL, "again.py")[name], 3) == 1
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    ("name", "text_hash"),  # Release 0.11.0 stored these hashes.
+    [("unread", "3d3b051435e7"), ("read", "6316e53b3b54"), ("SetsGlobal", "813904cc68c8")],
+)
+def test_a_file_with_only_the_hash_of_0_11_0_resumes_twice(stateful, monkeypatch, name, text_hash):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(stored_code, "_with_hashes", lambda record, _: record | {"text": text_hash})
+        swept(stateful[name], 2)
+    strategy = defined(STATEFUL, "again.py")[name]
+    assert [swept(strategy, 3), swept(strategy, 4)] == [2, 2]
+
+
+@pytest.mark.slow
+def test_stored_values_hide_no_edit_and_other_state_is_named(stateful):
+    edited = defined(STATEFUL.replace("else 5", "else 6"), "edited.py")
+    swept(stateful["unread"], 2, "cached.db")
+    swept(stateful["SetsGlobal"](1e8), 2, "global.db")
+    swept(stateful["CountsInClass"], 2, "class.db")
+    for strategy, path in [
+        (edited["read"], "cached.db"),
+        (stateful["SetsGlobal"](2e8), "global.db"),
+        (stateful["CountsInClass"], "class.db"),
+    ]:
+        with pytest.raises(InputError, match=r"its text differs.* a counter"):
+            swept(strategy, 3, path)
+
+
+@pytest.mark.slow
+def test_a_file_of_0_10_0_need_not_be_reproduced_by_a_random_instance(in_tmp_path, monkeypatch):
+    class Jitter:
+        def __init__(self, fraction):
+            self.fraction = fraction
+
+        def timeout_ms(self, draw):
+            return draw.uniform_ms + 100 * self.fraction()
+
+    def record_as_0_10_0(spec, store, **_):
+        store.meta.set_code({name: {"hash": "old", "earlier": []} for name in spec.parts.codes})
+
+    monkeypatch.setattr(stored_code, "_SAMPLE_TRIALS", 2)
+    with monkeypatch.context() as earlier:
+        earlier.setattr("raftfast.sweeps.runner.verify_code", record_as_0_10_0)
+        swept(Jitter(random.random), 2)
+    with pytest.raises(InputError, match="the same trials give other results"):
+        swept(Jitter(float), 3)
+    with pytest.warns(raftfast.Notice) as notices:
+        swept(Jitter(random.random), 3)
+    assert "cannot be repeated" in str(notices[0].message)

@@ -29,6 +29,14 @@ class Steps:
         return draw.low_ms + STEP_MS * draw.server + 9 * draw.u
 
 
+OFFSETS_MS = {}
+
+
+class FillsCache:
+    def timeout_ms(self, draw):
+        return draw.uniform_ms + OFFSETS_MS.setdefault(draw.server, 3 * draw.server)
+
+
 def process_id(*_):
     return os.getpid()
 
@@ -132,7 +140,9 @@ def test_work_runs_in_the_calling_process_if_no_worker_can_start(monkeypatch, ob
     else:
         monkeypatch.setattr("multiprocessing.process.BaseProcess.start", refuse)
     assert runs_here()
-    with raftfast.sweep({"trials": 5, "sweep": {"cluster.nodes": [3, 5]}}, jobs=2) as points:
+    with pytest.warns(raftfast.Notice, match="runs in one process"):
+        points = raftfast.sweep({"trials": 5, "sweep": {"cluster.nodes": [3, 5]}}, jobs=2)
+    with points:
         assert len(points["election_ms.mean"]) == 2
 
 
@@ -144,6 +154,19 @@ def test_a_class_runs_in_the_calling_process_if_a_worker_would_see_other_values(
     assert not runs_here(paper.with_strategy(Steps))
     monkeypatch.setitem(globals(), "STEP_MS", 30)
     assert runs_here(paper.with_strategy(Steps))
+
+
+@pytest.mark.slow
+def test_a_filled_cache_keeps_the_workers_until_the_program_changes_it(spawned, monkeypatch):
+    monkeypatch.setitem(globals(), "OFFSETS_MS", {})
+    held = raftfast.Scenario.of("paper", strategy=FillsCache)
+    raftfast.run(held, 2, jobs=1)
+    sweep = partial(raftfast.sweep, held, vary={"nodes": [7, 9]}, trials=2, jobs=2)
+    sweep().close()  # A notice would fail the test.
+    assert len(OFFSETS_MS) > 5
+    OFFSETS_MS[0] = 50
+    with pytest.warns(raftfast.Notice, match="runs in one process.* its current values"):
+        sweep().close()
 
 
 def test_the_script_is_hidden_until_the_last_block_ends():
@@ -218,7 +241,13 @@ def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls,
         timeout=PATIENCE_S,
         check=False,
     )
-    assert (done.stderr, done.stdout.split()) == ("", ["started", expected])
+    assert done.stdout.split() == ["started", expected], done.stderr
+    notices = [
+        "the sweep runs in one process" in line
+        for line in done.stderr.splitlines()
+        if not line.startswith(" ")
+    ]
+    assert notices == ([True] if calls is OF_CLASS else [])
 
 
 @compiled

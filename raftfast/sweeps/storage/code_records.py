@@ -21,7 +21,8 @@ def name_of(reference: str) -> str:
 
 
 def changed_text(reference: str, path: str) -> InputError:
-    return _refusal(reference, path, "its text differs, or a number or a string that it names")
+    difference = "its text differs, or a number or a string that it names"
+    return _refusal(reference, path, f"{difference}, even a counter that it keeps in a class")
 
 
 def changed_sample(reference: str, path: str) -> InputError:
@@ -32,6 +33,13 @@ def _refusal(reference: str, path: str, difference: str) -> InputError:
     problem = f"which began with different code or values than {name_of(reference)} uses now"
     remedy = "restore the strategy and its data, or start a new sweep with another results file"
     return InputError(f"holds a different sweep, {problem} ({difference}); {remedy}", source=path)
+
+
+def share_a_hash(first: StoredCode, second: StoredCode) -> bool:
+    """Compare two records that have a `text`. Release 0.11.0 stored no `stateless` hash."""
+    if first["text"] == second["text"]:
+        return True
+    return "stateless" in first and first["stateless"] == second.get("stateless")
 
 
 def has_current_sample(spec: Spec, record: StoredCode) -> bool:
@@ -75,7 +83,7 @@ def _has_same_text(old: tuple[str, StoredCode], new: tuple[str, StoredCode], pat
     """Compare two references by the best hash that both have. If there is none, warn and accept."""
     (old_reference, before), (reference, record) = old, new
     if "text" in before and "text" in record:
-        return before["text"] == record["text"]
+        return share_a_hash(before, record)
     if before["hash"] and record["hash"]:
         return before["hash"] == record["hash"]
     if {old_reference, *before["earlier"][:1]} & {reference, *record["earlier"]}:

@@ -125,7 +125,8 @@ class SweepSession:
         self.checkpointed = self.began
         self.had_workers = self.began
         self.saved = -math.inf  # The first results are stored at once.
-        self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
+        with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
+            self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
 
     def run(self) -> None:
         """Compute what is missing. After Ctrl-C, the error message reports how much was stored."""

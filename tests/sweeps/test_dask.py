@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
 import socket
 import subprocess
 import sys
 import time
+from concurrent.futures import Future
 from contextlib import ExitStack, suppress
+from unittest.mock import Mock
 
 import pytest
 
@@ -240,3 +243,30 @@ def test_the_advice_leads_from_a_bare_scheduler_to_a_sweep():
                 assert run_command(*words).returncode == 0
             finally:
                 worker.kill()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("calls", range(7))
+@pytest.mark.parametrize(("status", "error"), [("closed", RuntimeError), ("running", OSError)])
+def test_losing_the_scheduler_at_any_call_says_how_to_resume(
+    tmp_path, monkeypatch, calls, status, error
+):
+    client = Mock(status="running")
+    counter = itertools.count()
+
+    def responding(response):
+        def call(*_, **__):
+            if next(counter) < calls:
+                return response()
+            client.status = status
+            raise error
+
+        return call
+
+    client.run = responding(lambda: {"worker": (VERSION, "compiled")})
+    client.nthreads = responding(lambda: {"worker": 1})
+    client.get_executor.return_value = Mock(submit=responding(Future), shutdown=responding(dict))
+    monkeypatch.setattr("dask.distributed.Client", lambda *_, **__: client)
+    monkeypatch.setattr("raftfast.sweeps.session._SHUTDOWN_S", 0)
+    with pytest.raises(RunError, match=r"is gone; .*run the same command again to resume"):
+        sweep(BIG, tmp_path / "r.db", executor="dask", scheduler="a mock")

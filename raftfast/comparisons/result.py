@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from .._util.arguments import is_command
+from .._util.command_lines import quoted
 from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from .._util.error_messages import missing_item
@@ -370,10 +372,13 @@ def by_metric(rows_of_each: Iterable[Sequence[Comparison]]) -> dict[str, list[Co
     return {metric: [side.get(metric) for side in sides] for metric in metrics}
 
 
+_VARIED_FAULT = re.compile(r"\b(under|scenario\.\S+)=")
 _STOP_KEYS = {"stable": ("stable_ms",), "duration": ("duration_ms",)}
 
 
-def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
+def check_stops(
+    names: Sequence[str], scenarios: Sequence[Simulated], *, is_stored: bool = False
+) -> None:
     """Raise InputError if the scenarios have stop rules that cannot be compared."""
     first = scenarios[0].stop
     for name, scenario in zip(names, scenarios, strict=True):
@@ -381,6 +386,7 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
             expected = getattr(first, key)
             actual = getattr(scenario.stop, key)
             if expected != actual:
+                _reject_other_faults(names, scenarios, is_stored)
                 # Suggest the longest duration, because a shorter one might cut off some events.
                 values = (getattr(scenario.stop, key) for scenario in scenarios)
                 suggested = _format_value(expected if isinstance(expected, str) else max(values))
@@ -391,6 +397,23 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
                     f"stop.{key}={suggested}"
                 )
                 raise InputError(problem, key=f"stop.{key}")
+
+
+def _reject_other_faults(
+    names: Sequence[str], scenarios: Sequence[Simulated], is_stored: bool
+) -> None:
+    """Raise InputError if the faults differ, which advice on the stop rule alone would hide."""
+    first = scenarios[0].scenario
+    for name, side in zip(names, scenarios, strict=True):
+        if (side.scenario.kind, side.scenario.event) == (first.kind, first.event):
+            continue
+        problem = f"{names[0]} and {name} have different faults, and the stop rules differ too"
+        if is_stored or _VARIED_FAULT.search(name):  # No further key can replace these faults.
+            raise InputError(f"{problem}; compare sides that have the same faults")
+        keys = "kind='leader-crash', event=[], on='leader'"
+        if is_command():
+            keys = f"-p kind=leader-crash -p {quoted('event=[]')} -p stop.on=leader"
+        raise InputError(f"{problem}; give all sides the same faults, for example with {keys}")
 
 
 def _format_value(value: object) -> str:

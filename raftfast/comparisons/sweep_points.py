@@ -290,7 +290,7 @@ def _blocks(
 
 def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> list[_StoredPoint]:
     scenarios = [result.spec.simulated(point) for point in points.values()]
-    check_stops(list(points), scenarios)
+    check_stops(list(points), scenarios, is_stored=True)
     wholes = [result.whole(point) for point in points.values()]
     for whole in wholes:
         if whole.trials > _TRIALS_MAX:

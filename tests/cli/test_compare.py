@@ -381,6 +381,8 @@ BAD = {
     "twice": (["paper", "paper"], "paper is given twice"),
     "stop": (["paper", "figure16"], "stop.on: leader in paper but followed in figure16"),
     "duration": (["paper", "-Lduration=9s,18s", "--scenario", "deaf"], "stop.duration_ms=18000"),
+    "faults": (["paper", "-Lunder=leader-crash,deaf"], "compare sides that have the same faults"),
+    "kinds": (["paper", "-Lkind=leader-crash,steady"], "compare sides that have the same faults"),
     "reference": (["paper", "consul", "--reference", "papr"], "did you mean paper"),
     "metric": (["paper", "consul", "--metrics", "election_ms.p99x"], "mean election_ms.p99"),
     "no metric": (["paper", "consul", "--metrics", ","], "unknown metric"),

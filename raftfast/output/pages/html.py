@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import html
+import re
 from collections.abc import Sequence
 
 from ..._util.printable import in_line
 from ..reports.document import Breach, CodeText, Heading, Lines, OnPage, Report, Strong, Table
+
+_DOT_IN_NAME = re.compile(r"\.(?=[A-Za-z])")
+_SMALL_NUMBER = re.compile(r"\b[\d.]+e-\d+")  # A browser would wrap it after the hyphen.
 
 
 def fragment(report: Report) -> str:
@@ -54,6 +58,7 @@ def _row(table: Table, row: Sequence[str]) -> str:
         if row is table.header:
             if column in table.spare:
                 attributes += f' data-spare="{list(table.spare).index(column)}"'
-            text = text.replace(".", ".<wbr>")
+            text = _DOT_IN_NAME.sub(".<wbr>", text)
+            text = _SMALL_NUMBER.sub(r'<span style="white-space:nowrap">\g<0></span>', text)
         cells.append(f"<{tag}{attributes}>{text}</{tag}>\n")
     return f"<tr>\n{''.join(cells)}</tr>\n"

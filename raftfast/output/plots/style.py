@@ -129,23 +129,21 @@ def new_figure(
 ) -> Figure:
     """Return a figure without axes, with the main finding as its title and `facts` as its caption.
 
-    A long title loses its last sentences. The caption begins with the word `made`.
+    A long title or caption loses its last sentences. The caption begins with the word `made`.
     """
     from matplotlib.figure import Figure
 
     from .legibility import LegibleLayout, wrap
 
-    while len(title) > TITLE_MAX:
-        end = max(title.rfind("; "), title.rfind(". "))
-        if end <= 0:
-            break
-        title = f"{title[:end]}."
-    # Keep a number on the same line as its unit, and a key on the same line as its value.
+    title = _first_sentences(title, TITLE_MAX)
+    facts = _first_sentences(facts, _FACTS_MAX, ends=(". ",))
+    facts = _first_sentences(facts, _FACTS_MAX)
     title = shorten(title, 2 * TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
     if caller_axes := _given_axes.get():
         return _caller_figure(caller_axes, title)
+    # Keep a number on the same line as its unit, and a key on the same line as its value.
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(width_in, height_in), layout=LegibleLayout())
@@ -157,6 +155,16 @@ def new_figure(
     for text in texts:
         wrap(text, width_in - 2 * _MARGIN_IN)
     return figure
+
+
+def _first_sentences(text: str, max_length: int, ends: tuple[str, ...] = (". ", "; ")) -> str:
+    """Drop the last sentences or clauses until the text fits, but keep the first."""
+    while len(text) > max_length:
+        end = max(map(text.rfind, ends))
+        if end <= 0:
+            break
+        text = f"{text[:end]}."
+    return text
 
 
 def _caller_figure(axes: Axes, title: str) -> Figure:

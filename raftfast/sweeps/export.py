@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .._util import extras
@@ -73,14 +74,19 @@ def _rows(result: SweepResult, blocks: Blocks, names: list[str]) -> Iterator[Seq
 
 def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     file.write(csv_text([names]).encode())
+    header = result.table.header
+    size = result.table.head_size
+    has_stored_columns = names[:size] == header[:size] and sorted(names) == sorted(header)
+    if has_stored_columns:
+        in_order = itemgetter(*(header.index(name) - size for name in names[size:]))
     for block in blocks:
-        if names != result.table.header:
+        if not has_stored_columns:
             rows = result.table.rows(block, names)
             file.write(csv_text(map(as_text, row) for row in rows).encode())
             continue
         for head, cells in zip(block.heads, block.cells, strict=True):
             head_text = csv_text([map(as_text, head)])[:-1]  # Drop the line break.
-            file.write(b"%b,%b\n" % (head_text.encode(), _numbers(cells)))
+            file.write(b"%b,%b\n" % (head_text.encode(), _numbers(in_order(cells))))
 
 
 def _numbers(cells: Sequence[float | None]) -> bytes:

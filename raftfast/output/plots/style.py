@@ -129,15 +129,17 @@ def new_figure(
 ) -> Figure:
     """Return a figure without axes, with the main finding as its title and `facts` as its caption.
 
-    A long title or caption loses its last sentences. The caption begins with the word `made`.
+    A long title or caption loses whole sentences. The caption begins with the word `made`.
     """
     from matplotlib.figure import Figure
 
     from .legibility import LegibleLayout, wrap
 
     title = _first_sentences(title, TITLE_MAX)
-    facts = _first_sentences(facts, _FACTS_MAX, ends=(". ",))
-    facts = _first_sentences(facts, _FACTS_MAX)
+    sentences = facts.split(". ")
+    while len(sentences) > 2 and len(". ".join(sentences)) > _FACTS_MAX:
+        del sentences[-2]  # The last sentence explains the marks in the plot.
+    facts = _first_sentences(". ".join(sentences), _FACTS_MAX)
     title = shorten(title, 2 * TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
@@ -157,10 +159,10 @@ def new_figure(
     return figure
 
 
-def _first_sentences(text: str, max_length: int, ends: tuple[str, ...] = (". ", "; ")) -> str:
+def _first_sentences(text: str, max_length: int) -> str:
     """Drop the last sentences or clauses until the text fits, but keep the first."""
     while len(text) > max_length:
-        end = max(map(text.rfind, ends))
+        end = max(text.rfind("; "), text.rfind(". "))
         if end <= 0:
             break
         text = f"{text[:end]}."

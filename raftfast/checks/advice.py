@@ -27,15 +27,15 @@ def sample_advice(run: CheckRun) -> Iterator[str]:
                 size = min(size, checked.reference.trials)
                 needs_baseline |= checked.reference.trials < _GROWTH * size
             trials = max(trials, _GROWTH * size, result.trials + (result.more_trials or 0))
-    option = f"-n {round_up_trials(max(trials, _TRIALS_MIN))}"
+    suggested = round_up_trials(max(trials, _TRIALS_MIN))
     if needs_baseline:
         yield (
             "The baseline has too few trials to decide every threshold, so a larger -n alone may "
             "not help. Save the baseline again from before your change with more trials, such as "
-            f"{option}, and check with the same -n."
+            f"-n {suggested}, and check with the same -n."
         )
     elif trials:
-        yield f"To decide more thresholds, check again with more trials, such as {option}."
+        yield f"To decide more thresholds, check again with more trials, such as -n {suggested}."
     elections = (part for part in run.measured if not part.is_benchmark)
     if results := [result for part in elections for result in _lacking_samples(part.results)]:
         is_relative = any(result.reference is not None for result in results)

@@ -17,6 +17,7 @@ pytestmark = [
 CLUSTER = 'preset = "etcd-3.5"\n# ours\nelection-timeout = 1500\n'
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "text",
     [

@@ -48,7 +48,7 @@ def test_a_large_baseline_or_an_absolute_threshold_needs_only_more_trials(check,
 @pytest.mark.parametrize(
     ("options", "threshold"),
     [
-        ("-p limit_ms=200", 'p99 = "<= 5000"'),
+        ("-p limit_ms=200", 'mean = "<= 5000"'),
         ("-p kind=steady -p duration=1s", '"leader_changes.mean" = "<= 0"'),
     ],
 )

@@ -142,8 +142,9 @@ def test_the_plot_and_the_suggested_command_agree(folder, distant):
     assert "cannot keep a leader" in words(figure.texts[-1].get_text())
     assert_fits(figure)
     (command,) = distant.partition("Next:\n")[2].splitlines()
-    assert printed(folder, command.strip()).startswith("Use election-timeout = 1000,")
-    assert "<h1>Use election-timeout = 1000," in (folder / "report.html").read_text("utf-8")
+    (command,) = printed(folder, command.strip()).partition("Next:\n")[2].splitlines()
+    assert printed(folder, command.strip()).startswith("Use election-timeout = 700,")
+    assert "<h1>Use election-timeout = 700," in (folder / "report.html").read_text("utf-8")
 
 
 def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, distant):

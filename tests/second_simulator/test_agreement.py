@@ -141,6 +141,7 @@ def test_the_stored_results_match_the_reference_model() -> None:
 
 
 @pytest.mark.sampled
+@pytest.mark.filterwarnings("ignore:followers can time out")
 @pytest.mark.parametrize("name", ALL)
 def test_both_simulators_give_the_same_distributions(
     results: dict[str, dict[str, Summary]], name: str

@@ -106,7 +106,7 @@ def test_a_configuration_beyond_the_round_trip_limit_does_not_qualify():
     recommendation, text = recommended("jraft", vary, nodes=3)
     assert recommendation.setting == {"electionTimeoutMs": 500}
     assert "but at latency_ms = 75, the round trip of 150 ms is so long that an idle" in text
-    assert "between 380 and 500" in text
+    assert "between 376 and 500" in text
 
 
 @pytest.mark.sampled

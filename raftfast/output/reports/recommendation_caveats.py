@@ -106,12 +106,12 @@ class Caveats:
             return [] if self.rejected else self._values_beyond()
         key = self._gaps[0].key
         ends = min(gap.low for gap in self._gaps), max(gap.high for gap in self._gaps)
-        advice = (
-            f"Try {short_name(key)} between {joined([value_text(end, key=key) for end in ends])}"
-        )
+        between = joined([value_text(end, key=key) for end in ends])
+        advice = [f"Try {short_name(key)} between {between}."]
         if self.refinement:
-            advice += " with `sweep --refine`" if is_command() else " with sweep(..., refine=True)"
-        return [f"{advice}."]
+            option = "--refine" if is_command() else "refine=True"
+            advice.append(f"Adding {option} to the sweep does that.")
+        return advice
 
     @cached_property
     def refinement(self) -> Refinement | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from typing import cast
 
 from ..._util.wording import joined, plural
 from ...runs.long_run.stability import NEEDLESS_MAX
@@ -10,13 +11,14 @@ from ...runs.long_run.stall_tolerance import SHORTEST_MS
 from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from ...sweeps.analysis.refinement import Refinement
+from ...sweeps.results import SweepResult
 from .configuration_names import format_value, quantity
 from .point_cells import text
 from .recommendation_text import stall_length
 
 
 def refinement_sentences(fine: SweepRecommendation) -> list[str]:
-    refinement = fine.result._refinement
+    refinement = cast(SweepResult, fine.result)._refinement
     if refinement is None or not fine.is_default:
         return []
     if isinstance(refinement, str):

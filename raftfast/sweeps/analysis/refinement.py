@@ -16,6 +16,7 @@ import numpy as np
 from ...runs.long_run.hazards import find_hazards
 from ...scenarios.faults import without_fault
 from ..specs.spec import Spec
+from .cells import State
 from .next_sweep import Gap, faster_candidates, find_gap, further_values, gaps_to_invalid
 from .recommendation import SweepRecommendation
 from .valid_values import FurtherValues
@@ -91,7 +92,8 @@ def plan_refinement(coarse: SweepRecommendation) -> Refinement:
     """Choose the key with the most to gain. Raises NotRefinableError if no value is left to try."""
     if not coarse.has_choice:
         raise NotRefinableError("there are no configurations to compare")
-    if coarse.is_unfinished or coarse.result._store.failures() or not coarse.is_safe.all():
+    states = [*np.unique(coarse.states), *(condition.state for condition in coarse.left_out)]
+    if coarse.is_unfinished or State.FAILED in states or not coarse.is_safe.all():
         raise NotRefinableError("some points are unfinished, have failed or are unsafe")
     if coarse.winner is None or coarse.is_only_for_simulations:
         raise NotRefinableError("no configuration is recommended for a real cluster")

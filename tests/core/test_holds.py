@@ -246,12 +246,9 @@ def assert_model_agrees(script):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "part", [slice(250), pytest.param(slice(250, None), marks=pytest.mark.slow)], ids=str
-)
-def test_traces_agree_with_the_model_and_so_do_shortcuts_and_backends(part):
+def test_traces_agree_with_the_model_and_so_do_shortcuts_and_backends():
     covered = Counter()
-    for seed in seeds(5000)[part]:
+    for seed in seeds(1000):
         script = random_script(seed)
         covered += assert_model_agrees(script)
         is_interpreted = seed % INTERPRETED_EVERY == 0

@@ -89,7 +89,7 @@ def is_within(times, others, slack):
 
 
 @pytest.mark.slow
-def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is():
+def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is(short_runs):
     outcomes = set()
     for seed in seeds(2):
         rng = random.Random(seed)

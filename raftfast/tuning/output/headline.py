@@ -35,7 +35,10 @@ _WIDE_INTERVAL_FACTOR = 2.0
 def headline(advice: Recommendation) -> str:
     parts = (_HEADLINES[advice.reason], _other_elections, _uncertainty)
     text = "".join(part(advice) for part in parts)
-    return " ".join([text, *run_caveats(advice.spike_run)])
+    caveats = run_caveats(advice.spike_run)
+    if not caveats or not advice.reached:  # A run can only confirm advice that meets the limit.
+        return text
+    return " ".join([text, "The estimate may miss rare elections.", *caveats])
 
 
 def crash_rate_phrase(advice: Recommendation) -> str:
@@ -134,13 +137,17 @@ def _describe_lower_bound(advice: Recommendation) -> str:
     return f"{text} (the setting {setting})."
 
 
+def _with_hazards(advice: Recommendation, stalls: str) -> str:
+    """Add the other causes that a rate of needless elections may include."""
+    causes = find_hazards(advice.cluster.scenario).causes
+    return f"{stalls} and your {joined(causes)}" if causes else stalls
+
+
 def _describe_current_stalls(advice: Recommendation) -> str:
     """Return a sentence on the elections that stalls cause with the current settings."""
     data = advice.cluster.logs
     current = advice.current
-    stalls = "stalls" if data else "these stalls"
-    if causes := find_hazards(advice.cluster.scenario).causes:
-        stalls += f" and your {joined(causes)}"
+    stalls = _with_hazards(advice, "stalls" if data else "these stalls")
     prediction = (
         f"With {timeout_label(advice, current)}, {stalls} would cause {_rate_phrase(current)}."
     )
@@ -179,7 +186,11 @@ def _longer(advice: Recommendation) -> str:
             f"{text} That misses the limit, but with only {data_phrase(advice)}, it is too early "
             "to aim for fewer."
         )
-    fix = "" if advice.is_possible else " To meet the limit, fix the stalls."
+    fix = (
+        ""
+        if advice.is_possible
+        else f" To meet the limit, fix {_with_hazards(advice, 'the stalls')}."
+    )
     return f"{text} {_describe_longest_timeout(advice)}{fix}"
 
 
@@ -321,8 +332,8 @@ def _few_days(advice: Recommendation) -> str:
 def _stalls(advice: Recommendation) -> str:
     rate = _rate_phrase(advice.best)
     return (
-        f"{_keep_phrase(advice)}, and fix the stalls. They cause {rate}. "
-        f"{_describe_longest_timeout(advice)}"
+        f"{_keep_phrase(advice)}, and fix {_with_hazards(advice, 'the stalls')}. "
+        f"They cause {rate}. {_describe_longest_timeout(advice)}"
     )
 
 

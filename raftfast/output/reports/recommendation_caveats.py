@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import cached_property
+from typing import cast
 
 import numpy as np
 
@@ -27,6 +28,7 @@ from ...sweeps.analysis.next_sweep import (
 )
 from ...sweeps.analysis.refinement import NotRefinableError, Refinement, plan_refinement
 from ...sweeps.analysis.regret import BAND, TIES_NAMED
+from ...sweeps.results import SweepResult
 from .configuration_names import (
     condition_text,
     constrained_value_text,
@@ -110,7 +112,9 @@ class Caveats:
         advice = [f"Try {short_name(key)} between {between}."]
         if self.refinement:
             option = "--refine" if is_command() else "refine=True"
-            advice.append(f"Adding {option} to the sweep does that.")
+            is_refined = cast(SweepResult, recommendation.result)._refinement is not None
+            target = "a sweep of the finer results file" if is_refined else "the sweep"
+            advice.append(f"Adding {option} to {target} does that.")
         return advice
 
     @cached_property

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..._util.arguments import is_command
+from ..._util.toml import inline
 from ...scenarios.named_strategies import without_hash
 from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
@@ -42,7 +43,10 @@ def tied_sweep(
         return changed, [Lines([f"vary={{..., {str(values)[1:]}, trials={trials}{unit}"])]
     options = ["-p", f"time_unit={unit_ms:g}"] if unit_ms else []
     for key, column in values.items():
-        options += ["-L", f"{short_name(key)}={','.join(as_typed(key, value) for value in column)}"]
+        listed = ",".join(as_typed(key, value) for value in column)
+        if len(column) == 1 and isinstance(column[0], list):
+            listed = inline(column[0])  # -L would take a single 150..300 for a mistake.
+        options += ["-L", f"{short_name(key)}={listed}"]
     if "sweep" not in command[:2] or is_database(command[2]):
         return changed, [Lines(shell([*options, "-n", str(trials)]))]
     words = with_option(_without_choices(recommendation, command) + options, "-n", str(trials))

@@ -84,6 +84,9 @@ class Refinement(NamedTuple):
                     values.append(setting[self.key])
         gap = self.gaps[0]
         if self.coarse.setting_at(gap.row)[self.key] == gap.high:
+            if max(values) == value:  # The next value lies beyond both sweeps.
+                further = further_values(fine, int(fine.decision.order[0]), self.key)
+                values += further.round_values(value, np.multiply(value, 3).tolist())
             return min((other for other in values if other > value), default=None)
         return max((other for other in values if other < value), default=None)
 
@@ -103,7 +106,9 @@ def plan_refinement(coarse: SweepRecommendation) -> Refinement:
         raise NotRefinableError("its points are a random sample")
     gaps = list(_gaps(coarse))
     if not gaps:
-        raise NotRefinableError("no untried value lies between the winner and a faster neighbour")
+        raise NotRefinableError(
+            "no untried value lies between the winner and a faster neighbour with full results"
+        )
     separate = [axis.keys for axis in coarse.spec.parts.axes]
     on_grid = [gap for gap in gaps if (gap.key,) in separate]
     if not on_grid:

@@ -5,25 +5,12 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.limits import Estimates, Limit
 from raftfast.sweeps.analysis.regret import Costs, Screen, decide
-from raftfast.sweeps.conditions import Condition
 
 from ..support.examples import seeds
+from ..support.invented_sweeps import estimates, limit
 
 NAN = math.nan
-
-
-def estimates(values, half=0.0):
-    value = np.array(values, dtype=float)
-    return Estimates(value, value - half, value + half)
-
-
-def limit(values, sign="<=", bound=1.0, half=0.0):
-    constraint = Condition(f"x{sign}{bound}", "x", sign, bound)
-    return Limit(
-        constraint, estimates(values, half), np.array([constraint.holds(row) for row in values])
-    )
 
 
 class Rejecting(Screen):

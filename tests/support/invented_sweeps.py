@@ -1,0 +1,118 @@
+"""Recommendations for sweeps whose results a test states, so that nothing is simulated."""
+
+from __future__ import annotations
+
+from functools import partial
+from types import SimpleNamespace
+
+import numpy as np
+
+from raftfast.runs.long_run.spikes import SpikeRun
+from raftfast.runs.long_run.stability import Stability
+from raftfast.sweeps.analysis import stability
+from raftfast.sweeps.analysis.cells import State
+from raftfast.sweeps.analysis.clusters import distinct_clusters
+from raftfast.sweeps.analysis.configurations import arrange_grid, condition_keys
+from raftfast.sweeps.analysis.limits import Estimates, Limit
+from raftfast.sweeps.analysis.problems import ConfigurationProblems
+from raftfast.sweeps.analysis.recommendation import SweepRecommendation
+from raftfast.sweeps.analysis.regret import Costs, decide
+from raftfast.sweeps.analysis.screening import Screening
+from raftfast.sweeps.conditions import Condition
+from raftfast.sweeps.specs.spec import Spec
+
+TIMEOUT = "election-timeout"
+HEARTBEAT = "heartbeat-interval"
+STABLE = Stability(0.0)
+UNSTABLE = Stability(9.0)
+CONCLUSIVE = SpikeRun(0, 3.0)
+
+
+def spec_of(axes, preset="etcd", base=(), **tables):
+    return Spec.from_dict({"base": {"preset": preset, **dict(base)}, "sweep": axes, **tables})
+
+
+def estimates(values, half=0.0):
+    value = np.array(values, dtype=float)
+    return Estimates(value, value - half, value + half)
+
+
+def limit(values, sign="<=", bound=1.0, half=0.0, column="x"):
+    constraint = Condition(f"{column}{sign}{bound}", column, sign, bound)
+    is_met = np.array([constraint.holds(row) for row in values])
+    return Limit(constraint, estimates(values, half), is_met)
+
+
+def clusters_of(spec):
+    conditions = condition_keys(spec, None)
+    points, _ = arrange_grid(spec, conditions, np.ones(spec.size, dtype=bool))
+    return distinct_clusters(spec, points, conditions)
+
+
+class ScriptedRuns:
+    """Replaces `ClusterRuns`. Each argument has results by point, and all other points pass."""
+
+    def __init__(self, spec, checks=(), full_checks=(), plain_runs=()):
+        self.spec = spec
+        self.checks = dict(checks)
+        self.full_checks = dict(full_checks)
+        self.plain_runs = dict(plain_runs)
+        self.tasks = []
+
+    def results(self, tasks, later=()):
+        for task in tasks:
+            self.tasks.append(task)
+            if task.function is stability._plain_run:
+                yield self.plain_runs.get(task.point, CONCLUSIVE)
+            elif task.arguments == (False,):
+                yield self.full_checks[task.point]
+            else:
+                yield self.checks.get(task.point, STABLE)
+
+
+def checks_of(runs, has_stalls=False, needless_max=1.0):
+    return stability.StabilityChecks(runs, clusters_of(runs.spec), has_stalls, needless_max)
+
+
+def recommended(spec, times_ms=None, unstable=(), limits=(), checks=None):
+    """Decide on a time for each point. By default, each point is slower than the one before.
+
+    The points in `unstable` fail their check, unless `checks` replaces all checks.
+    """
+    clusters = clusters_of(spec)
+    points = clusters.points
+    metric = estimates(100 * (points + 1) if times_ms is None else np.take(times_ms, points))
+    conditions = condition_keys(spec, None)
+    problems = ConfigurationProblems(spec, points, clusters.with_faults)
+
+    def describe(outcome):
+        return SweepRecommendation(
+            result=SimpleNamespace(spec=spec, _codes={}, interval_of=lambda _: ["low", "high"]),
+            by="election_ms.p99",
+            largest=False,
+            where=[],
+            filters=[],
+            choices=[key for key in spec.keys if key not in conditions],
+            conditions=conditions,
+            points=points,
+            states=np.full(points.shape, State.KNOWN),
+            estimates=metric,
+            limits=limits,
+            is_safe=np.ones(len(points), dtype=bool),
+            left_out=[],
+            strays=[],
+            trials=100,
+            stalls=None,
+            has_outdated_stalls=False,
+            censored=np.zeros(points.shape),
+            is_bound=np.zeros(points.shape, dtype=bool),
+            floors_ms=np.zeros(points.shape[1]),
+            problems=problems,
+            is_unfinished=False,
+            omits_slow_writes=False,
+            **outcome._asdict(),
+        )
+
+    checks = checks or checks_of(ScriptedRuns(spec, dict.fromkeys(unstable, UNSTABLE)))
+    decide_with = partial(decide, Costs.from_times(metric), limits, np.zeros(points.shape))
+    return Screening(decide_with, describe, problems).checked(checks, listed=3)

@@ -1,0 +1,109 @@
+"""Ties and close calls, and the number of trials that would settle them."""
+
+import math
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from scipy.stats import norm
+
+from raftfast.sweeps.analysis.cells import NEEDLESS
+from raftfast.sweeps.analysis.close_calls import narrow_miss, narrow_pass
+from raftfast.sweeps.analysis.regret import Costs, decide
+from raftfast.sweeps.analysis.ties import find_ties
+
+from ...support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
+
+PAIR = spec_of({TIMEOUT: [1000, 2000]})
+
+
+@pytest.mark.parametrize(("sign", "values"), [("<=", [8, 9, 11, 12]), (">=", [12, 11, 9, 8])])
+def test_an_interval_that_only_touches_the_bound_decides(sign, values):
+    found = limit([values], sign, 10, half=2)
+    assert found.is_surely_met.tolist() == [[True, False, False, False]]
+    assert found.may_be_met.tolist() == [[True, True, True, False]]
+    assert found.excess.tolist() == [[0, 0, 0.1, 0.2]]
+
+
+def test_the_excess_over_zero_is_the_value():
+    assert limit([[0, 3, math.nan]], bound=0).excess.tolist() == [[0, 3, math.inf]]
+
+
+def test_the_close_call_is_the_hardest_one_to_settle():
+    limits = [
+        limit([[8, 1], [11, 1]], bound=10, half=4),
+        limit([[7, 9], [12, 9.5]], bound=10, half=4),
+    ]
+    limits[1].estimates.high[0, 1] = 15
+    assert narrow_pass(0, limits) == (0, 1, 1, 6)
+    assert narrow_miss(1, limits) == (1, 0, 0, 4)
+    assert narrow_miss(0, limits) is None
+
+
+def test_a_tie_allows_for_the_noise_in_both_worst_conditions():
+    margin = 5 * norm.isf(0.05 / 3)
+    regrets = np.array([[0, 1], [0.99 + margin, 0], [1.01 + margin, 0], [0, 1]])
+    variances = np.array([[1, 9], [16, 40], [16, 40], [1, 9]])
+    ties = find_ties(regrets, variances, 0, np.array([1, 2, 3]), band=0)
+    assert ties.rows.tolist() == [1, 3]
+    assert ties.possible_gains == pytest.approx([0.01, 0])
+    assert ties.narrowings == pytest.approx([margin / (margin - 0.01), 0])
+
+
+def test_a_tie_within_the_band_is_settled_once_the_margin_is_below_the_band():
+    regrets = np.array([[0, 0], [0, 0.25], [0, 0.5], [0, 0.51]])
+    ties = find_ties(regrets, np.full((4, 2), 0.01), 0, np.array([1, 2, 3]), band=0.5)
+    assert ties.rows.tolist() == [1, 2]
+    assert ties.narrowings == pytest.approx([0.1 * norm.isf(0.05 / 3) / 0.5] * 2)
+
+
+@pytest.mark.parametrize(
+    ("time_ms", "margin_ms", "winner"),
+    [(101, 110, 0), (101, 111, 1), (101.9, 900, 1), (102.1, 900, 0)],
+)
+def test_within_the_band_a_much_larger_margin_wins(time_ms, margin_ms, winner):
+    costs = Costs.from_times(estimates([[100, 100], [100, time_ms]]))
+    margins_ms = {0: 100, 1: margin_ms}
+    decision = decide(costs, [], np.zeros((2, 2)), margin_ms=margins_ms.get)
+    assert decision.order.tolist() == [winner, 1 - winner]
+
+
+@pytest.mark.parametrize(
+    ("column", "narrowing", "trials"),
+    [
+        ("terms.mean", 1, None),
+        ("terms.mean", 1.1, 300),
+        ("terms.mean", 5, 5000),
+        ("terms.mean", 50, 10_000),
+        ("terms.mean", math.inf, 1000),
+        ("election_ms.p99", math.inf, 1000),
+        ("election_ms.p99.9", math.inf, 4000),
+        (NEEDLESS, 5, None),
+    ],
+)
+def test_the_trials_grow_with_the_square_of_the_narrowing(column, narrowing, trials):
+    close = limit([[9], [9]], bound=10, half=narrowing, column=column)
+    assert recommended(PAIR, limits=[close]).trials_to_settle == trials
+
+
+@pytest.mark.parametrize(
+    ("tie_narrowing", "columns", "trials"), [(1, 1, 800), (1.1, 2, 800), (5, 2, 5000)]
+)
+def test_the_hardest_caveat_decides_the_trials(tie_narrowing, columns, trials):
+    found = recommended(PAIR, limits=[limit([[9], [9]], bound=10, half=2, column="terms.mean")])
+    found = replace(found, decision=replace(found.decision, tie_narrowing=tie_narrowing))
+    assert (len(found.unsettled), found.trials_to_settle) == (columns, trials)
+
+
+def test_rows_claim_only_what_was_checked_and_measured():
+    spec = spec_of({TIMEOUT: [1000, 2000, 3000, 4000, 5000]})
+    found = recommended(spec, [50, 100, 101, 150, 200], unstable=[0])
+    found.is_bound[3] = True
+    names = ("recommended", "qualifies", "tied", "regret", "election_ms.p99.high", "worst_point")
+    assert [[row[name] for name in names] for row in found.rows()] == [
+        [True, True, False, 0, 100, 1],
+        [False, True, True, pytest.approx(0.01), 101, 2],
+        [False, True, False, pytest.approx(0.5), None, 3],
+        [False, None, False, pytest.approx(1), 200, 4],
+        [False, False, False, None, 50, 0],
+    ]

@@ -124,7 +124,7 @@ def test_the_pause_replaces_the_fault_and_the_end_of_a_scenario(keys, capsys):
     assert "leader_changes.mean" in [breach.metric for breach in verdict.breaches]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "keys",
     [

@@ -264,7 +264,7 @@ def test_impossible_conditions_are_rejected(swept: str, condition: str, says: st
 
 
 def test_a_table_has_the_columns_that_fit_the_terminal(
-    swept: str, monkeypatch: pytest.MonkeyPatch
+    swept: str, monkeypatch: pytest.MonkeyPatch, short_runs: None
 ) -> None:
     heads = {}
     for width in (50, 80, 120, 250):

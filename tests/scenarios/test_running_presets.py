@@ -32,6 +32,7 @@ def output(line, folder):
     return " ".join(done.stdout.split()), done.stderr
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_a_crash_in_a_running_cluster_takes_one_failover(name):
     scenario = Scenario.preset(name)
@@ -39,6 +40,7 @@ def test_a_crash_in_a_running_cluster_takes_one_failover(name):
     assert outage_ms(scenario, unit_ms, 500, do="crash") == pytest.approx(unit_ms, rel=0.08)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_a_short_pause_causes_a_short_outage(name):
     timeouts = Scenario.preset(name).timeouts

@@ -333,7 +333,7 @@ def stateful(in_tmp_path, monkeypatch):
     return defined(STATEFUL, "stateful.py")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["unread", "read", "SetsGlobal", "CountsInGlobal"])
 def test_a_strategy_that_stores_values_merges_and_resumes(stateful, name):
     for k in (1, 2):

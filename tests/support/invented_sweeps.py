@@ -18,6 +18,7 @@ from raftfast.sweeps.analysis.problems import ConfigurationProblems
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.analysis.regret import Costs, decide
 from raftfast.sweeps.analysis.screening import Screening
+from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.conditions import Condition
 from raftfast.sweeps.specs.spec import Spec
 
@@ -116,3 +117,24 @@ def recommended(spec, times_ms=None, unstable=(), limits=(), checks=None):
     checks = checks or checks_of(ScriptedRuns(spec, dict.fromkeys(unstable, UNSTABLE)))
     decide_with = partial(decide, Costs.from_times(metric), limits, np.zeros(points.shape))
     return Screening(decide_with, describe, problems).checked(checks, listed=3)
+
+
+def with_columns(result, invented):
+    """Return a finished sweep's columns, some of which are replaced by lists of values."""
+    columns = SweepColumns(result._store)
+    read = columns.table.columns
+
+    def replaced(names, also=()):
+        return list(map(invented.get, names, read(names, also)))
+
+    columns.table.columns = replaced
+    return columns
+
+
+def with_interval(name, values, half=0.0):
+    """Return the invented columns of a statistic and its interval."""
+    ends = {"": 0, ".low": -half, ".high": half}
+    return {
+        f"{name}{end}": [None if value is None else value + shift for value in values]
+        for end, shift in ends.items()
+    }

@@ -49,3 +49,52 @@ def test_the_interaction_of_sampled_keys_is_that_of_their_product():
     (x,) = grid.interactions
     assert (x.worst, x.at_least, x.at_most) == ({"a": 1}, {"b": 1}, {"b": 0})
     assert (x.least, x.most, *x.ci95) == pytest.approx((6, 10, 4 - 0.98, 4 + 0.98), abs=1e-3)
+
+
+def grid_of(values, error=0.1):
+    values = np.array(values, dtype=float)
+    axes = [Axis(("abc"[i],), (list(range(size)),), None) for i, size in enumerate(values.shape)]
+    return EffectGrid(axes, values, np.full(values.shape, error))
+
+
+@pytest.mark.parametrize(("factor", "is_significant"), [(0.99, False), (1.01, True)])
+def test_a_single_pair_counts_only_beyond_its_noise(factor, is_significant):
+    noise = factor * math.hypot(0.1, 0.1)
+    a, _ = grid_of([[0, 0], [9, -norm.isf(0.025 / 4) * noise]]).effects()
+    assert a.best_varies == is_significant
+
+    excess = norm.isf(0.025 / 2) * noise
+    grid = grid_of([[0, 0], [9 - excess, 9 + excess]])
+    a, _ = grid.effects()
+    assert grid.largest_effect(a) == (9 + excess if is_significant else None)
+
+
+def test_the_best_tenth_of_the_points_is_good():
+    assert [grid_of(range(size)).is_good.sum() for size in (20, 21)] == [2, 3]
+
+
+def test_ignoring_a_key_may_rule_out_the_best_value_of_another():
+    grid = grid_of([[1, 20, 40], [np.nan, 20, 40]])
+    a, b = grid.effects()
+    assert [grid.cost_of_ignoring(effect) for effect in (a, b)] == [19, 39]
+    assert grid.among_good(a) == math.inf
+
+
+def test_the_strongest_interaction_comes_first():
+    a, b, c = np.indices((2, 2, 2))
+    found = grid_of(10 * a + 100 * b + 50 * c + 2 * a * b + 6 * a * c).interactions
+    assert [(*x.best, *x.at_most, x.most - x.least) for x in found] == [
+        ("c", "a", 6),
+        ("b", "a", 2),
+    ]
+
+
+@pytest.mark.parametrize("repeats", [10, 40])
+def test_a_sampled_key_is_judged_where_the_other_keys_are_best(repeats):
+    # With 80 points, the best 40 count. With 320 points, the best quarter counts.
+    a, b = np.tile([[0, 0, 1, 1, 2, 2, 3, 3], [0, 1] * 4], repeats)
+    axis = Axis(("a", "b"), (a.tolist(), b.tolist()), None)
+    grid = EffectGrid([axis], 100.0 * a + (5 + 2 * a) * b, np.full(a.size, 0.25))
+    _, effect = grid.effects()
+    assert grid.among_good(effect) == pytest.approx({10: 6, 40: 5}[repeats])
+    assert (grid.cost_of_ignoring(effect), grid.largest_effect(effect)) == (0, None)

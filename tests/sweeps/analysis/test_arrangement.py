@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from raftfast.sweeps.analysis.configurations import ABSENT, arrange_grid, has_mixed_sample
-from raftfast.sweeps.analysis.problems import worst_problems
+from raftfast.sweeps.analysis.problems import ConfigurationProblems, worst_problems
 
 from ...support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
 
@@ -58,3 +58,10 @@ def test_a_problem_is_reported_once_where_it_is_worst(points, worst, is_common):
 def test_the_most_severe_problem_comes_first():
     found = worst_problems(spec_of({"election.low": [1000, 400]}, base={"latency": 80}), [0, 1])
     assert [worst.problem.disqualifies for worst in found] == [True, False]
+
+
+@pytest.mark.parametrize(("points", "is_drawn"), [([[0]], True), ([[0], [1]], False)])
+def test_a_formula_is_sampled_only_if_no_stability_check_will_judge_it(points, is_drawn):
+    spec = spec_of({"timeouts.formula": ["5 + u", "6 + u"]}, "paper")
+    problems = ConfigurationProblems(spec, np.array(points), [0])
+    assert (problems.disqualification(0) is not None) == is_drawn

@@ -107,3 +107,14 @@ def test_rows_claim_only_what_was_checked_and_measured():
         [False, None, False, pytest.approx(1), 200, 4],
         [False, False, False, None, 50, 0],
     ]
+
+
+@pytest.mark.parametrize(
+    ("rate", "defect", "is_close"), [(0, 0, True), (20, 0, False), (0, 1, False)]
+)
+def test_a_miss_is_close_only_if_every_condition_may_pass(rate, defect, is_close):
+    costs = Costs.from_times(estimates([[1, 1], [2, 2], [3, 3]]))
+    limits = [limit([[11, rate], [9, 0], [0, 0]], bound=10, half=2)]
+    decision = decide(costs, limits, np.array([[0, defect], [0, 0], [0, 0]]))
+    assert (decision.winner, decision.best_clear_pass) == (1, 2)
+    assert (decision.borderline_fail is not None) == is_close

@@ -203,3 +203,10 @@ def test_a_refused_value_wins_only_if_no_other_is_stable(times_ms, unstable, win
     assert (found.winner, found.refused) == (winner, refused)
     assert found.is_only_for_simulations == (winner == 0)
     assert found.qualifies(1) == (winner == 0)
+
+
+def test_a_check_begins_with_equal_terms():
+    spec = spec_of(
+        {TIMEOUT: [1000]}, base={"nodes": 3, "cluster.leader": 0, "cluster.terms": [3, 2, 1]}
+    )
+    assert list(stability._cluster(spec, 0).cluster.terms) == [1, 1, 1]

@@ -1,0 +1,261 @@
+"""Recommendations, rankings and effects for a small sweep whose columns each test replaces."""
+
+import math
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.sweeps.analysis import recommender, stability
+from raftfast.sweeps.analysis.best_points import best_points
+from raftfast.sweeps.analysis.cells import NEEDLESS, Cells, State, mildest_fault_cells
+from raftfast.sweeps.analysis.importance import importance
+from raftfast.sweeps.analysis.recommender import recommend
+from raftfast.sweeps.analysis.selection import FILTERED, GridColumn
+
+from ...support.invented_sweeps import STABLE, limit, spec_of, with_columns, with_interval
+
+LOW = "timeouts.election_ms.low"
+LATENCY = "network.latency_ms"
+MEAN = "election_ms.mean"
+POINTS = np.arange(6).reshape(3, 2)
+AXES = {LOW: [200, 300, 400], LATENCY: [1, 2]}
+
+
+@pytest.fixture(scope="module")
+def swept():
+    tables = {"trials": 10, "common_random_numbers": False, "base": {"stop.limit_ms": 9000}}
+    with raftfast.sweep({**tables, "sweep": AXES}) as result:
+        yield result
+
+
+@pytest.fixture
+def stated(swept, monkeypatch):
+    """A function that returns the sweep with other values. All its points are stable."""
+    monkeypatch.setattr(stability, "check_stability", lambda *_, **__: STABLE)
+    monkeypatch.setattr(stability, "tolerated_stall_ms", lambda *_: 100.0)
+
+    def result(values, by=MEAN, half=0.0, others=()):
+        return with_columns(
+            swept, {"trials": [1000] * 6, **with_interval(by, values, half), **dict(others)}
+        )
+
+    return result
+
+
+def test_up_to_one_per_cent_of_censored_trials_give_a_lower_bound(stated):
+    others = {
+        "censored": [0, 0, 10, 11, 11, 1000],
+        "election_ms.restricted_mean": [50] * 6,
+        f"{MEAN}.low": [47] * 6,
+    }
+    result = stated([60, None, None, None, 60, None], others=others)
+    cells = Cells(result, np.arange(6))
+    assert cells.states(MEAN).tolist() == [
+        State.KNOWN,
+        State.UNMEASURED,
+        State.KNOWN,
+        *[State.CENSORED] * 3,
+    ]
+    assert np.flatnonzero(cells.is_bound(MEAN)).tolist() == [2]
+    assert [numbers[2] for numbers in cells.estimates(MEAN)] == [50, 47, 53]
+    (constraint,) = result.conditions("mean<55")
+    assert np.flatnonzero(cells.limit(constraint).is_met).tolist() == [2]
+    assert np.flatnonzero(Cells(result, np.arange(6), 1).is_bound(MEAN)).tolist() == [2, 3]
+
+
+@pytest.mark.parametrize(
+    ("column", "counts", "where", "order", "conditions"),
+    [
+        ("censored", [0, 10, 0, 0, 0, 0], [], [0, 1, 2], 2),
+        ("censored", [0, 12, 11, 11, 0, 0], [], [2, 0, 1], 2),
+        ("censored", [0, 12, 0, 11, 0, 0], [], [2, 1, 0], 2),
+        ("censored", [0, 500, 0, 0, 0, 0], ["censored<600"], [0, 1, 2], 2),
+        ("censored", [0, 1000, 0, 0, 0, 0], [], [1, 2, 0], 2),
+        ("censored", [0, 1000] * 3, [], [0, 1, 2], 1),
+        ("violations", [0, 1, 0, 0, 0, 0], [], [1, 2, 0], 2),
+    ],
+)
+def test_censored_and_unsafe_configurations_come_last(
+    stated, column, counts, where, order, conditions
+):
+    found = recommend(
+        stated([100, 100, 200, 200, 300, 300], others={column: counts}), MEAN, where=where
+    )
+    assert found.decision.order.tolist() == order
+    assert found.points.tolist() == POINTS[:, :conditions].tolist()
+    assert found.left_out == [(5, State.CENSORED)] * (2 - conditions)
+    assert np.isnan(found.estimates.value).tolist() == (found.censored == 1).tolist()
+
+
+@pytest.mark.parametrize(("fastest_ms", "floor_ms"), [(29, 20), (30, 0)])
+def test_a_time_far_below_its_timeout_gives_the_condition_a_floor(stated, fastest_ms, floor_ms):
+    found = recommend(stated([100, 100, 100, fastest_ms, 100, 100]), MEAN)
+    assert found.floors_ms.tolist() == [0, floor_ms]
+
+
+def test_a_rate_is_judged_by_its_difference_in_the_worst_condition(stated):
+    found = recommend(stated([0.9, 0.5, 0.8, 0.7, 0.1, 0.2], "rate.availability"), "availability")
+    assert (found.winner, found.worst_condition(1)) == (1, 1)
+    assert found.regret(1) == pytest.approx(0.1)
+    assert found.floors_ms.tolist() == [0, 0]
+
+
+def test_further_trials_are_planned_from_the_winners_largest_point(stated, monkeypatch):
+    result = stated([200, 200, 100, 100, 300, 300], others={"trials": [10, 20, 30, 40, 50, 60]})
+    monkeypatch.setattr(result._store, "trial_s", lambda: 0.5)
+    found = recommend(result, MEAN)
+    assert (found.trials, found.trial_s, found.is_default) == (40, 3, False)
+    assert recommend(result).is_default
+    assert not recommend(result, over=[LATENCY]).is_default
+
+
+def test_a_condition_keeps_its_name_if_a_point_is_absent(stated):
+    found = recommend(stated([100] * 6), MEAN, where="point>0")
+    assert found.condition_at(0) == {LATENCY: 1}
+    assert [found.point_of(row) for row in range(3)] == [1, 2, 4]
+
+
+@pytest.mark.parametrize(
+    ("axes", "main_time", "for_ms", "metric"),
+    [
+        (AXES, "election_ms", 100, "failover_tail_ms"),
+        (AXES, "unavailable_ms", None, "failover_tail_ms"),
+        (AXES, "unavailable_ms", 100, "unavailable_ms.mean"),
+        ({**AXES, "under": ["leader-crash"]}, "election_ms", 100, "election_ms.p99"),
+        ({"scenario.writes_per_s": [0, 1]}, "election_ms", 100, "election_ms.p99"),
+    ],
+)
+def test_stalls_decide_the_metric_unless_the_sweep_has_faults(axes, main_time, for_ms, metric):
+    spec = spec_of(axes, "paper")
+    store = SimpleNamespace(meta=SimpleNamespace(stalls=lambda: {"for_ms": for_ms}))
+    result = SimpleNamespace(spec=spec, keys_swept=spec.keys, main_time=main_time, _store=store)
+    assert recommender._default_metric(result) == metric
+
+
+def test_the_strictest_upper_limit_on_needless_elections_applies_to_plain_runs():
+    others = [limit([[0]], ">=", 2, column=NEEDLESS), limit([[0]], "<=", 3)]
+    upper = [limit([[0]], "<=", bound, column=NEEDLESS) for bound in (9, 5)]
+    assert recommender._needless_max(others) == 1
+    assert recommender._needless_max(others + upper) == 5
+
+
+@pytest.mark.parametrize(
+    ("rates", "mildest"),
+    [([1, 2, 9, 2], [1, 3]), ([1, 2, 2, 2], [0, 2]), ([math.nan, 2, 1, 2], [1, 3])],
+)
+def test_the_mildest_fault_has_the_fewest_unknown_rates_and_then_the_lowest(rates, mildest):
+    class Result(dict):
+        spec = spec_of({LOW: [1000, 2000], "under": ["leader-crash", "rejoin"]})
+
+    result = Result({"point": np.arange(4), NEEDLESS: np.array(rates)})
+    cells = mildest_fault_cells(result, POINTS[:2], ["under"])
+    assert cells.of(result["point"], -1).T.tolist() == [mildest, mildest]
+
+
+def test_a_point_without_an_election_is_neither_ranked_nor_in_the_grid(stated):
+    result = stated([5, 0, 4, 3, 2, 1], others={"election_ms.max": [9, 0, 9, 9, 9, 9]})
+    found = best_points(result, MEAN)
+    assert (found.groups[0].points, found.without_election) == ([5, 4, 3, 2, 0], 1)
+    assert GridColumn.read(result, MEAN).point.tolist() == [0, FILTERED, 2, 3, 4, 5]
+
+
+@pytest.mark.parametrize(("largest", "alternatives"), [(False, [1, 0]), (True, [0, 1])])
+def test_an_alternative_has_an_interval_that_reaches_the_best(stated, largest, alternatives):
+    result = stated([100, 100, 110, 111, 121, 121], half=5)
+    found = best_points(result, MEAN, largest=largest, per=[LATENCY])
+    assert [group.alternatives for group in found.groups] == alternatives
+
+
+@pytest.mark.parametrize(
+    ("second", "largest", "points"),
+    [
+        ("terms.mean", False, [0, 2, 3]),
+        ("terms.mean", True, [4, 2, 3]),
+        ("rate.availability", False, [0, 4]),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:rate.availability needs")
+def test_a_frontier_keeps_equal_points_and_drops_dominated_ones(stated, second, largest, points):
+    result = stated([1, 2, 3, 3, 4, 5], others={second: [0.5, 0.5, 0.2, 0.2, 0.9, None]})
+    found = best_points(result, MEAN, largest=largest, frontier=second)
+    assert [row["point"] for row in found.rows] == points
+
+
+@pytest.mark.parametrize(
+    ("best", "where", "edge"),
+    [
+        (0, [], "smallest"),
+        (2, [], None),
+        (5, [], "largest"),
+        (0, ["latency=1"], "smallest"),
+        (0, ["mean<9"], None),
+    ],
+)
+def test_a_best_point_is_at_an_edge_only_without_limits(stated, best, where, edge):
+    result = stated([1 + abs(point - best) for point in range(6)])
+    assert best_points(result, MEAN, where=where).edges.get(LOW) == edge
+
+
+@pytest.mark.parametrize(
+    ("where", "trials"),
+    [
+        ("rate.multi_term<0.3", 11),
+        ("rate.multi_term<0.31", 0),
+        ("rate.multi_term<0.3 and rate.censored<=0.01", 368),
+        ("rate.multi_term<0.3 and rate.censored<=0", 11),
+        ("rate.multi_term<0.3 and rate.censored<1e-16", 0),
+        ("rate.multi_term<=1", 0),
+        ("rate.multi_term>0.01", 0),
+        ("terms.mean<0.01", 0),
+    ],
+)
+def test_a_small_upper_limit_on_a_rate_needs_more_trials(swept, where, trials):
+    assert best_points(swept, MEAN, where=[where]).trials_needed == trials
+
+
+@pytest.mark.parametrize(
+    ("by", "values", "is_negligible"),
+    [
+        (MEAN, [100, 109, 200, 218, 400, 436], True),
+        (MEAN, [100, 111, 200, 222, 400, 444], False),
+        ("messages.mean", [100, 109, 200, 209, 400, 409], True),
+        ("messages.mean", [100, 111, 200, 211, 400, 411], False),
+        ("messages.mean", [100, 109, 150, 159, 180, 189], False),
+        ("messages.mean", [100, 101, 200, 201, 400, 409], False),  # The keys interact.
+        ("rate.availability", [0.9, 0.891, 0.7, 0.691, 0.5, 0.491], True),
+        ("rate.availability", [0.9, 0.889, 0.7, 0.689, 0.5, 0.489], False),
+    ],
+)
+def test_a_negligible_effect_is_below_a_tenth(stated, by, values, is_negligible):
+    found = importance(stated(values, by, half=1e-6), by, largest=by == "rate.availability")
+    assert [effect.negligible for effect in found.effects] == [False, is_negligible]
+    assert (found.effects[0].relative is not None) == (by == MEAN)
+
+
+@pytest.mark.parametrize(("shortest_ms", "has_ratio"), [(0, False), (0.5, True)])
+def test_only_positive_times_have_ratios(stated, shortest_ms, has_ratio):
+    found = importance(stated([shortest_ms, 2, 3, 4, 5, 6]), MEAN)
+    assert [effect.relative is not None for effect in found.effects] == [has_ratio] * 2
+
+
+@pytest.mark.parametrize(("low", "half", "log_half"), [(0.25, 0.875, math.log(8) / 2), (0, 1, 1)])
+def test_an_interval_that_ends_at_zero_counts_as_symmetric(stated, low, half, log_half):
+    others = {f"{MEAN}.low": [low, 10] * 3, f"{MEAN}.high": [2, 10] * 3}
+    effect, _ = importance(stated([1, 10] * 3, others=others), MEAN).effects
+    assert effect.ci95 == pytest.approx((9 - half, 9 + half))
+    assert effect.relative.ci95 == pytest.approx(10 * np.exp([-log_half, log_half]))
+
+
+@pytest.mark.parametrize(
+    ("by", "censored", "difference_ms"),
+    [("election_ms.p50", 1, 2900), ("election_ms.p50", 0, 0), (MEAN, 1, 100)],
+)
+def test_an_unknown_time_is_capped_only_if_trials_are_censored(stated, by, censored, difference_ms):
+    others = {"censored": [censored, 0, 0, 0, 0, 0], "election_ms.restricted_mean": [600] * 6}
+    found = importance(stated([None, *[300] * 5], by, others=others), by)
+    (effect,) = (effect for effect in found.effects if effect.keys == [LATENCY])
+    assert (found.limited, found.single) == (1, 0)
+    assert effect.difference == pytest.approx(difference_ms, abs=1e-6)
+    assert (None in effect.ci95) == (by == MEAN)

@@ -59,8 +59,10 @@ class ScriptedRuns:
         self.full_checks = dict(full_checks)
         self.plain_runs = dict(plain_runs)
         self.tasks = []
+        self.later = []
 
     def results(self, tasks, later=()):
+        self.later += later
         for task in tasks:
             self.tasks.append(task)
             if task.function is stability._plain_run:

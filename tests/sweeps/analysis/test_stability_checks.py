@@ -67,6 +67,7 @@ def test_checks_begin_at_the_last_failure_and_are_not_repeated():
     checks = checks_of(runs)
     assert checks.first(ROWS) == [1]
     assert [task.point for task in runs.tasks] == [2, 0, 3, 5]
+    assert [task.point for task in runs.later] == [5, 8, 6]
     assert checks.first(ROWS, 3) == [1, 2]
     assert [task.point for task in runs.tasks[4:]] == [6, 8]
     assert checks.unstable == {0: (UNSTABLE, 0, None)}
@@ -207,6 +208,6 @@ def test_a_refused_value_wins_only_if_no_other_is_stable(times_ms, unstable, win
 
 def test_a_check_begins_with_equal_terms():
     spec = spec_of(
-        {TIMEOUT: [1000]}, base={"nodes": 3, "cluster.leader": 0, "cluster.terms": [3, 2, 1]}
+        {TIMEOUT: [1000]}, base={"nodes": 3, "kind": "cold-start", "cluster.terms": [3, 2, 1]}
     )
     assert list(stability._cluster(spec, 0).cluster.terms) == [1, 1, 1]

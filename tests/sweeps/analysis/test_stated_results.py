@@ -89,7 +89,7 @@ def test_censored_and_unsafe_configurations_come_last(
     assert np.isnan(found.estimates.value).tolist() == (found.censored == 1).tolist()
 
 
-@pytest.mark.parametrize(("fastest_ms", "floor_ms"), [(29, 20), (30, 0)])
+@pytest.mark.parametrize(("fastest_ms", "floor_ms"), [(19, 20), (30, 0)])
 def test_a_time_far_below_its_timeout_gives_the_condition_a_floor(stated, fastest_ms, floor_ms):
     found = recommend(stated([100, 100, 100, fastest_ms, 100, 100]), MEAN)
     assert found.floors_ms.tolist() == [0, floor_ms]
@@ -259,3 +259,60 @@ def test_an_unknown_time_is_capped_only_if_trials_are_censored(stated, by, censo
     assert (found.limited, found.single) == (1, 0)
     assert effect.difference == pytest.approx(difference_ms, abs=1e-6)
     assert (None in effect.ci95) == (by == MEAN)
+
+
+def test_a_single_configuration_is_described_where_its_value_is_known(stated):
+    result = stated([100, None, 1, 1, 1, 1], others={"censored": [0, 500, 0, 0, 0, 0]})
+    found = recommend(result, MEAN, where="election.low=200")
+    assert (found.points.tolist(), found.winner, found.is_unfinished) == ([[0]], None, False)
+
+
+@pytest.mark.parametrize(("where", "is_unfinished"), [([], True), (["latency=1"], False)])
+def test_only_a_wanted_point_makes_a_recommendation_unfinished(stated, where, is_unfinished):
+    with raftfast.sweep({"trials": 2, "sweep": AXES}, shard=(1, 2)) as result:
+        assert recommend(result, MEAN, where=where).is_unfinished == is_unfinished
+
+
+@pytest.mark.parametrize(("where", "unchecked"), [([], (["Mine"], "")), (["point<4"], None)])
+def test_missing_code_matters_only_if_a_wanted_point_needs_it(
+    stated, monkeypatch, where, unchecked
+):
+    monkeypatch.setattr(recommender, "missing_code", lambda _: ["Mine"])
+    monkeypatch.setattr(recommender, "lacks_code", lambda _, point: point >= 4)
+    found = recommend(stated([100] * 6), MEAN, where=where)
+    assert found.unchecked == unchecked
+    with pytest.deprecated_call():
+        assert found.ignores_needless_elections == bool(unchecked)
+
+
+def test_rows_have_the_default_columns_and_the_whole_range(swept):
+    found = best_points(swept, "p50", per=[LATENCY])
+    assert found.more[:3] == [MEAN, "election_ms.p99", "rate.split_first_term"]
+    assert (found.keys, found.settings) == ([LATENCY, LOW], ["timeouts.election_ms"])
+    assert found.records(found.settings) == [{"timeouts.election_ms": [200, 400]}] * 2
+    assert (found.binned, found.regions, found.differing_environment) == ([], (), [])
+
+
+def test_a_group_without_points_keeps_its_row(stated):
+    found = best_points(stated([1, 2, 4, 3, 5, 6]), MEAN, where=["mean<4"], per=[LOW])
+    assert [tuple(record.values()) for record in found.records([LOW, "point"])] == [
+        (200, 0),
+        (300, 3),
+        (400, None),
+    ]
+    assert (found.groups[2].alternatives, found.differing_environment) == (0, [LATENCY])
+
+
+def test_a_sample_has_ranges_only_of_its_choices():
+    keys = {"loss": {"low": 0.0, "high": 0.01}, LOW: {"low": 200.0, "high": 400.0}}
+    tables = {"trials": 1, "sweep": {LATENCY: [1, 2]}, "sample": {"points": 30, "keys": keys}}
+    with raftfast.sweep(tables) as result:
+        invented = with_columns(result, {MEAN: (result[LOW] * result[LATENCY]).tolist()})
+        found = best_points(invented, MEAN, where=["mean<400"], per=[LATENCY])
+        binned = best_points(result, MEAN, per=["loss"])
+    assert found.shows_ranges and found.regions == [LOW]
+    assert found.records([]) == [
+        {f"{LOW}.range": pytest.approx((200, 400), abs=20), "range.qualifying_share": 1},
+        {f"{LOW}.range": None, "range.qualifying_share": None},
+    ]
+    assert not binned.shows_ranges and binned.binned == ["network.loss"]

@@ -23,6 +23,7 @@ def check(capsys):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.follows("Save the baseline again")
 def test_a_larger_baseline_turns_13_against_10_per_cent_into_a_breach(check):
     check("--save b.json -n 100")

@@ -158,6 +158,7 @@ def test_a_broken_link_is_named_as_the_reason(target, reason):
         raftfast.history("now.csv")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["latest/times.csv", "short.csv"])
 def test_history_follows_a_link_to_a_folder_as_it_was_in_each_commit(path):
     Path("short.csv").symlink_to("latest/times.csv")

@@ -80,6 +80,7 @@ def test_an_error_names_the_way_that_works(line, hint):
     assert hint in said(line)
 
 
+@pytest.mark.slow
 def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
     sweep = "sweep -L election.low=300,301,302,303 -n 50 -j 1"
     assert "More trials may settle this (in " in said(f"{sweep} -o whole.db")

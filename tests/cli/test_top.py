@@ -263,6 +263,7 @@ def test_impossible_conditions_are_rejected(swept: str, condition: str, says: st
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.slow
 def test_a_table_has_the_columns_that_fit_the_terminal(
     swept: str, monkeypatch: pytest.MonkeyPatch, short_runs: None
 ) -> None:

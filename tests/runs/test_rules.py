@@ -173,6 +173,7 @@ def test_a_rule_that_does_nothing_keeps_every_strategy(preset, strategy):
         assert raftfast.run(stored, 20, strategy=Idle).digest == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["slots", "by-log"])
 def test_a_sweep_with_a_rule_keeps_the_strategy(strategy):
     def digests(**options):

@@ -343,7 +343,7 @@ def test_a_strategy_that_stores_values_merges_and_resumes(stateful, name):
     assert swept(defined(STATEFUL, "again.py")[name], 3) == 1
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text_hash"),  # Release 0.11.0 stored these hashes.
     [("unread", "3d3b051435e7"), ("read", "6316e53b3b54"), ("SetsGlobal", "813904cc68c8")],

@@ -78,6 +78,7 @@ def test_a_batch_has_the_column_sums_of_its_rows():
         assert (shard.read_batch(points).sums == shard.meta.sums()).all()
 
 
+@pytest.mark.slow
 def test_the_order_of_the_files_does_not_matter_if_one_has_more_trials():
     spec = {"sweep": {"nodes": [3, 5]}}
     for shard, trials in (1, 10), (2, 20):
@@ -89,6 +90,7 @@ def test_the_order_of_the_files_does_not_matter_if_one_has_more_trials():
             assert list(merged["trials"]) == [10, 20]
 
 
+@pytest.mark.slow
 def test_an_interrupted_merge_can_be_repeated(tmp_path):
     def interrupt(done, total):
         if done > total / 2:

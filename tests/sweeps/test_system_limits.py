@@ -122,6 +122,7 @@ def test_no_value_is_suggested_that_breaks_a_rule_further(name, vary, keys):
     assert "smaller" not in recommended(name, vary, **keys)[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", [1, -1])
 def test_the_safer_of_equally_fast_configurations_wins(order):
     vary = {"LeaderLeaseTimeout": [250, 400, 500][::order], "outdated_wait_ms": [1, 2][::order]}

@@ -175,7 +175,8 @@ def test_only_the_key_with_the_fastest_neighbour_is_refined(times_ms, gap):
     [
         (TIMEOUT, [1000, 1400], [1100, 1200, 1300], 1300),
         (TIMEOUT, [1000, 1400, 2000], [1300, 1400], 2000),
-        (TIMEOUT, [1000, 1400], [1300, 1400], None),
+        (TIMEOUT, [1000, 1400], [1300, 1400], 1500),
+        (TIMEOUT, [40_000, 50_000], [48_000, 50_000], None),
         (HEARTBEAT, [200, 20], [100, 50, 40], 40),
     ],
 )

@@ -31,7 +31,9 @@ _FIRST_PASS_S = 1.5
 _DEADLINE_S = 3.0
 _RETIMED = 5
 _POINT_LIMIT_S = 0.15
-_STALLS_LIMIT_S = 4.0
+_STALLS_ENOUGH_S = 1.5
+"""Further points are timed until this time has passed, because their costs differ severalfold."""
+_STALLS_LIMIT_S = 5.0
 _PILOTS = 16
 _PILOT_TRIALS = 500
 
@@ -82,13 +84,12 @@ def estimate(spec: Spec, points: Sequence[int], workers: int = 1) -> TimeEstimat
 def with_stalls(
     trials: TimeEstimate, spec: Spec, size: int, stall_options: dict[str, Any], workers: int
 ) -> TimeEstimate:
-    """Add the stalls of `size` points, by timing one slow and one fast point."""
+    """Add the stalls of `size` points, by timing a few of the points whose trials were timed."""
     from .stall_metrics import measure_stalls
 
     is_known = trials.is_known
-    quarter = len(trials.points) // 4
     times_s = []
-    for point in {trials.points[quarter], trials.points[-1 - quarter]}:
+    for point in random.Random(0).sample(sorted(trials.points), len(trials.points)):
         began = time.monotonic()
         thread = Background(partial(measure_stalls, stall_options, spec, point))
         thread.start()
@@ -96,6 +97,8 @@ def with_stalls(
         times_s.append(time.monotonic() - began)
         if thread.is_alive():
             is_known = False
+            break
+        if len(times_s) > 1 and sum(times_s) > _STALLS_ENOUGH_S:
             break
     # Points that differ only in their built-in scenario share one simulation.
     faults = next((len(axis) for axis in spec.parts.axes if axis.keys == ("under",)), 1)

@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
 _ON_STABILITY = ("the cluster keeps running", "servers stall or are cut off")
-_ON_OUTAGES = "stalls or cuts cause outages"
+_ONLY_ON_OUTAGES = ("nats",)
+"""The presets whose notes on stalls concern how long an outage lasts, and not its cause."""
 _LONG_CUTS_MIN = 0.01  # Rarer cuts hardly show in the percentiles of a run.
 _FEW_TIMEOUTS = 5
 _NARROW_MS = 2.0
@@ -62,7 +63,6 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "all servers start": _all_servers_start_alike,
     "links are cut": lambda simulated: _has_event(simulated, *_CUTS),
     "servers stall or are cut off": lambda simulated: _has_event(simulated, *_CUTS, *_STALLS),
-    _ON_OUTAGES: lambda simulated: _has_event(simulated, *_CUTS, *_STALLS),
     "leadership is transferred": lambda simulated: _has_event(simulated, "transfer"),
     "servers have priorities": lambda simulated: simulated.protocol.priority != "none",
     "clients are left out": lambda simulated: simulated.clients.lease == "none",
@@ -83,12 +83,11 @@ def stall_notes(names: Iterable[str | None], *, shows_outages: bool = True) -> l
 
     Such a report simulates a running cluster with stalls, whatever the scenario's own keys are.
     """
-    conditions = (*_ON_STABILITY, _ON_OUTAGES) if shows_outages else _ON_STABILITY
     notes = []
     for name in dict.fromkeys(names):
-        if name in preset.names():
+        if name in preset.names() and (shows_outages or name not in _ONLY_ON_OUTAGES):
             caveats = preset.describe(name).caveats
-            notes += [caveats[condition] for condition in conditions if condition in caveats]
+            notes += [caveats[condition] for condition in _ON_STABILITY if condition in caveats]
     return list(dict.fromkeys(notes))
 
 

@@ -9,7 +9,6 @@ from raftfast.scenarios import preset
 from raftfast.scenarios.caveats import CONDITIONS, late_events
 
 START, CUT, STALL = "all servers start", "links are cut", "servers stall or are cut off"
-OUTAGE = "stalls or cuts cause outages"
 EVENT = "scenario.event=[{at_ms=1,do=%s}]"
 
 
@@ -26,12 +25,12 @@ def scenario(overrides):
         ("timeouts.fast_forward_ms=9", [START]),
         ("protocol.priority=decay", ["servers have priorities"]),
         ("clients.lease=pd", ["clients are left out"]),
-        (EVENT % "isolate,who=0", [CUT, STALL, OUTAGE]),
-        (EVENT % "block,from=0,to=1", [CUT, STALL, OUTAGE]),
-        (EVENT % "pause,who=0", [STALL, OUTAGE]),
+        (EVENT % "isolate,who=0", [CUT, STALL]),
+        (EVENT % "block,from=0,to=1", [CUT, STALL]),
+        (EVENT % "pause,who=0", [STALL]),
         (
             EVENT % "disk-stall,who=0,for_ms=1" + " scenario.writes_per_s=1",
-            [STALL, OUTAGE, "nobody writes"],
+            [STALL, "nobody writes"],
         ),
         ("scenario.kind=leader-crash", [START, "the leader crashes"]),
         (

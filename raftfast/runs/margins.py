@@ -21,11 +21,13 @@ _TRIALS = 40
 
 
 def shortest_used_ms(cluster: Simulated) -> float:
-    """Return the followers' shortest timeout. For a strategy or a detector, it is from a sample."""
+    """Return the followers' shortest timeout. If it has no known bound, it is from a sample."""
     # The ranges must do for a strategy that fails, or whose code is not loaded.
     with suppress(RaftfastError):
         if cluster.timeouts.detector != "none":
             return _shortest_learnt_ms(cluster)
+        if bound_ms := _formula_bound_ms(cluster):
+            return bound_ms
         if needs_timeout_sample(cluster.timeouts):
             return follower_timeouts(cluster, _TRIALS).shortest_ms
     return _shortest_configured_ms(cluster)
@@ -46,12 +48,9 @@ def cautious_margin_ms(cluster: Simulated) -> float:
     A sample misses rare timeouts, and those that a strategy chooses only later in a run.
     """
     timeouts = cluster.timeouts
-    has_history = timeouts.formula and names_in(timeouts.formula) & HISTORY
-    if timeouts.code or timeouts.detector != "none" or has_history:
+    is_unbounded = timeouts.formula and not _formula_bound_ms(cluster)
+    if timeouts.code or timeouts.detector != "none" or is_unbounded:
         return min(margin_ms(cluster), timeouts.heartbeat_ms)
-    if timeouts.formula:
-        proven_ms = _formula_bound_ms(cluster) - timeouts.heartbeat_ms
-        return min(margin_ms(cluster), max(proven_ms, timeouts.heartbeat_ms))
     return margin_ms(cluster)
 
 
@@ -71,6 +70,10 @@ def _shortest_learnt_ms(cluster: Simulated) -> float:
 
 
 def _formula_bound_ms(cluster: Simulated) -> float:
+    """Return a lower bound on the timeouts of the cluster's formula, or 0 if none is known."""
+    formula = cluster.timeouts.formula
+    if not formula or names_in(formula) & HISTORY:
+        return 0.0
     config = engine_config(cluster)
     bounds = engine.load().FormulaBounds(config.strategy.formula, config.nodes)
     unit_ns = max(config.tick_ns, 1)

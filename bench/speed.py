@@ -34,12 +34,25 @@ from raftfast.scenarios import preset
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
 README = BENCH.parent / "README.md"
 PLOT = DOCUMENT.parents[1] / "images" / "speed.svg"
-TABLE = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
 FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
+
+SUBJECTS = {
+    "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|interpreted)"
+    r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points",
+    "vector paths": "the same",
+    "strategies": "strategy|split votes",
+    "large clusters": "leader crash.* servers",
+    "leader crashes": "leader crash",
+    "faults": r"etcd under [\w-]+(, interpreted)?$",
+    "slow cases": r"\S+ under ",
+    "long runs": "ten minutes|hour|year",
+    "commands": "",
+}
+"""The tables of the document. A row belongs to the first whose pattern matches its name."""
 
 
 def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
@@ -73,12 +86,19 @@ def rounded(number: float) -> str:
     return f"{float(f'{number:.2g}'):,g}"
 
 
-def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> list[str]:
-    """The table in Markdown."""
-    first, new, old = next(iter(workloads)), gate.new, gate.old if is_compared else None
-    heading = f"times as long as {'before' if old else 'the first row'}"
+def subject_of(name: str) -> str:
+    """The table to which a row belongs."""
+    return next(subject for subject, pattern in SUBJECTS.items() if re.match(pattern, name))
+
+
+def table(workloads: Mapping[str, Workload], gate: Gate, subject: str | None = None) -> list[str]:
+    """The document's table on a subject in Markdown, or else all rows beside any earlier commit."""
+    first, new, old = next(iter(workloads)), gate.new, None if subject else gate.old
+    heading = f"times as long as {'before' if old else 'the first election'}"
     lines = [["", "CPU time", "in a second", heading], ["---", "--:", "--:", "--:"]]
     for name, workload in workloads.items():
+        if subject not in (None, subject_of(name)):
+            continue
         seconds, ratio = new.median_s(name), ""
         unit, factor = ("s", 1) if seconds >= 1 else ("ms", 1e3) if seconds >= 1e-3 else ("us", 1e6)
         if old and name in old.runs:
@@ -89,7 +109,22 @@ def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> l
             ratio = rounded(seconds / new.median_s(first))
         rate = amount(1 / seconds) if workload.size > 1 else ""
         lines.append([name, f"{amount(factor * seconds)} {unit}", rate, ratio])
-    return [f"| {' | '.join(cells)} |" for cells in lines]
+    filled = [column for column in zip(*lines, strict=True) if any(column[2:])]
+    return [f"| {' | '.join(cells)} |" for cells in zip(*filled, strict=True)]
+
+
+def save_tables(workloads: Mapping[str, Workload], gate: Gate, rounds: int) -> None:
+    """Replace each table of the document."""
+    text = DOCUMENT.read_text("utf-8")
+    how = f"Medians of {rounds} rounds on one core of {_processor()}, in {time.strftime('%B %Y')}:"
+    for subject in SUBJECTS:
+        lines = [f"<!-- by bench/speed.py: {subject} -->"]
+        before, rest = text.split(lines[0])
+        if subject == "overview":
+            lines += [how, ""]
+        lines += [*table(workloads, gate, subject), rest[rest.index("<!-- end -->") :]]
+        text = before + "\n".join(lines)
+    DOCUMENT.write_text(text, "utf-8")
 
 
 def headline(seconds: Mapping[str, float]) -> str:
@@ -152,16 +187,13 @@ def main() -> None:
         first, *others = rows(Path(folder), preset.names() if options.presets else presets).items()
         chosen = dict([first, *(row for row in others if options.only in row[0])])
         gate.measure_apart(chosen, options.rounds)
-    print(*table(chosen, gate, True), sep="\n")
+    print(*table(chosen, gate), sep="\n")
     if options.save:
         now = {name: gate.new.median_s(name) for name in chosen}
-        how = f"Medians of {options.rounds} rounds on one core of {_processor()}"
-        text = "\n".join(
-            [f"{how}, in {time.strftime('%B %Y')}:", "", *table(chosen, gate, False), ""]
-        )
         README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
-        DOCUMENT.write_text(TABLE.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
-        draw({name: 1 / now[name] for name in reversed(chosen) if chosen[name].size > 1})
+        save_tables(chosen, gate, options.rounds)
+        overview = [name for name in reversed(chosen) if subject_of(name) == "overview"]
+        draw({name: 1 / now[name] for name in overview if chosen[name].size > 1})
 
 
 if __name__ == "__main__":

@@ -40,7 +40,7 @@ _SLOW_PAIRS = [
     ("figure16", "member-down", 10),
     ("consul", "flaky-link", 50),
     ("rabbitmq-ra", "flaky-link", 50),
-    ("braft", "member-down", 50),
+    ("gist-2015", "member-down", 50),
     ("ratis", "member-down", 50),
 ]
 _MEMBER_DOWN = {"under": "member-down"}
@@ -50,7 +50,7 @@ _SLOW_KEYS = {
         5, ETCD | _MEMBER_DOWN | {"network.latency_ms": {"p50": 2, "p99": 20}}
     ),
     "consul under member-down, process_ms = 0.05": trials(
-        1, {"preset": "consul", "node.process_ms": 0.05} | _MEMBER_DOWN
+        10, {"preset": "consul", "node.process_ms": 0.05} | _MEMBER_DOWN
     ),
 }
 
@@ -135,6 +135,9 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
         "leader crash, etcd with 17 servers": trials(20_000, ETCD | {"cluster.nodes": 17}),
         "leader crash, etcd with 51 servers": trials(3000, ETCD | {"cluster.nodes": 51}),
         "leader crash, etcd with 101 servers": trials(1000, ETCD | {"cluster.nodes": 101}),
+        "leader crash, consul with 51 servers": trials(
+            3000, {"preset": "consul", "cluster.nodes": 51}
+        ),
         **{f"etcd under {name}": trials(n, ETCD | {"under": name}) for name, n in _FAULTS.items()},
         **{
             f"{name} under {fault}": trials(n, {"preset": name, "under": fault})

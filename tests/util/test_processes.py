@@ -179,7 +179,7 @@ def test_the_script_is_hidden_until_the_last_block_ends():
 
 
 PROGRAM = """
-import multiprocessing, os, raftfast
+import multiprocessing, resource, raftfast
 
 class Steps:
     def timeout_ms(self, draw):
@@ -194,7 +194,7 @@ if {guard}:
     print("started")
     results = [repr([{calls}]) for jobs in (2, 1)]
     assert results[0] == results[1], results
-    print("workers" if os.times().children_user else "alone")
+    print("workers" if resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt else "alone")
 """
 RUN = "raftfast.run(paper, 2000, jobs=jobs, strategy=Steps).digest"
 SWEEP = "raftfast.sweep(spec, jobs=jobs, {})['election_ms.mean']"

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import threading
 from contextlib import closing
-from functools import partial
+from functools import cache, partial
 
 import pytest
 
@@ -34,7 +34,17 @@ OFFSETS_MS = {}
 
 class FillsCache:
     def timeout_ms(self, draw):
-        return draw.uniform_ms + OFFSETS_MS.setdefault(draw.server, 3 * draw.server)
+        return draw.uniform_ms + OFFSETS_MS.setdefault(draw.server, draw.low_ms)
+
+
+@cache
+def offset_ms(server):
+    return 3 * server
+
+
+class CallsCache:
+    def timeout_ms(self, draw):
+        return draw.uniform_ms + offset_ms(draw.server)
 
 
 def process_id(*_):
@@ -157,16 +167,21 @@ def test_a_class_runs_in_the_calling_process_if_a_worker_would_see_other_values(
 
 
 @pytest.mark.slow
-def test_a_filled_cache_keeps_the_workers_until_the_program_changes_it(spawned, monkeypatch):
+def test_a_sweep_keeps_what_a_strategy_has_learnt_in_an_earlier_run(spawned, monkeypatch):
     monkeypatch.setitem(globals(), "OFFSETS_MS", {})
-    held = raftfast.Scenario.of("paper", strategy=FillsCache)
-    raftfast.run(held, 2, jobs=1)
-    sweep = partial(raftfast.sweep, held, vary={"nodes": [7, 9]}, trials=2, jobs=2)
-    sweep().close()  # A notice would fail the test.
-    assert len(OFFSETS_MS) > 5
-    OFFSETS_MS[0] = 50
+    options = {"strategy": FillsCache, "trials": 5}
+    raftfast.run("paper", election=(1000, 2000), jobs=1, **options)
     with pytest.warns(raftfast.Notice, match="runs in one process.* its current values"):
-        sweep().close()
+        points = raftfast.sweep("paper", vary={"nodes": [3, 5]}, jobs=2, **options)
+    with points:
+        assert min(points["mean"]) > 1000
+
+
+@pytest.mark.slow
+def test_a_cached_function_keeps_the_workers(spawned):
+    held = raftfast.Scenario.of("paper", strategy=CallsCache)
+    raftfast.run(held, 2, jobs=1)
+    assert not runs_here(held)
 
 
 def test_the_script_is_hidden_until_the_last_block_ends():

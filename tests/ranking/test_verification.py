@@ -112,6 +112,15 @@ def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():
     assert "not guaranteed" in text and "1 needless election a month" not in text
 
 
+def test_a_timeout_below_the_usual_latency_is_not_blamed_on_spikes():
+    small = raftfast.Scenario.of("paper", nodes=3, latency=(1, 5))
+    board, _ = ranked("uniform", scenario=small, verify=False)
+    (fit,) = board.standings[0].fits.values()
+    hasty = next(iter(board.environments.values())).with_strategy("1 if u < 0.01 else uniform_ms")
+    found = verification.audit("hasty", hasty, fit, limit=1, events=1e5)
+    assert found.is_restless and not found.has_spikes
+
+
 @pytest.mark.parametrize("pre_vote", ["off", "on"])
 def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
     board, text = ranked(

@@ -160,7 +160,7 @@ def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
 
 def stall_rate(text: str) -> float | str:
     """Parse the value of --stalls into a number of stalls a day, or the word "own"."""
-    return "own" if text == "own" else rate(text)
+    return "own" if text == "own" else rate_or_zero(text)
 
 
 def time_unit(text: str) -> str:

@@ -175,7 +175,7 @@ def command(
     if stalls == "own":
         options["stalls"] = "own"
     else:
-        options["stalls"] = (stalls or 1.0, stall_ms)
+        options["stalls"] = (1.0 if stalls is None else stalls, stall_ms)
     if run_args.trials:
         options["trials"] = run_args.trials
     try:

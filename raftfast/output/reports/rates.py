@@ -79,6 +79,8 @@ def downtime_text(ms_per_month: float) -> str:
 
 def stalls_text(per_day: float, lengths: Any) -> str:
     """Describe stalls, as in "30 stalls a month lasting 200 ms to 2 s"."""
+    if per_day == 0:
+        return "no stalls"
     rate = rate_text(per_day * DAYS["month"], "stall")
     match lengths:
         case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:

@@ -76,6 +76,9 @@ class FirstTimers:
         the next heartbeat. If it would expire before the trial starts, the timer is postponed to
         time 0, because nothing can happen earlier.
         """
+        # Each reboot gets different random numbers.
+        draws = self.timeouts.election_draws[server] - 1
+        self.timeouts.boot_ordinal[server] = draws
         self.timeouts.started_at[server] = now
         self.timeouts.lost[server] = 0
         self.timeouts.was_denied[server] = False
@@ -92,8 +95,6 @@ class FirstTimers:
             self.timeouts.detector.start(server, now)
 
         timeout = self.timeouts.draw(server)
-        # Each reboot gets different random numbers.
-        draws = self.timeouts.election_draws[server] - 1
         uses_first_range = boots and self.has_first_ranges
         if uses_first_range:
             low = self.first_low[server]
@@ -176,6 +177,7 @@ class FirstTimers:
             self.start_history(server, False, 0)
         self.timeouts.due[server] = NEVER
         self.timeouts.draw_pending[server] = False
+        self.timeouts.boot_ordinal[server] = 0
         self.timeouts.election_draws[server] = 0
         self.timeouts.candidacy_draws[server] = 0
 

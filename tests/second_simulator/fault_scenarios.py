@@ -44,6 +44,9 @@ def _cold(trials: int, *events: Tables, **tables: Tables) -> tuple[int, Tables]:
 NO_PERSISTENCE = {"persistence": "none"}
 TO_ALL = {"from": 0, "to": [1, 2, 3, 4]}
 FAULTS: dict[str, tuple[int, Tables]] = {
+    "followed, a follower crashes": _cold(
+        600, _event("crash", who=0, at_ms=[60, 160]), network=LOSSY, stop=FOLLOWED
+    ),
     "steady, loss": _steady(400, network=LOSING),
     "steady, synchronised, pre-vote, sticky": (
         300,

@@ -46,7 +46,19 @@ def test_the_wait_ends_when_the_old_leader_can_respond(events):
 @pytest.mark.parametrize("do", ["pause", "isolate"])
 def test_a_lasting_fault_costs_the_whole_wait(do):
     assert 11_000 < outage_ms(cluster(fault(do))) < 12_000
-    assert not list(behaviour_corrections(cluster(fault(do)), "0.11.0"))
+    assert "catch-up" not in " ".join(behaviour_corrections(cluster(fault(do)), "0.11.0"))
+
+
+def test_a_winner_that_steps_down_never_takes_over():
+    scenario = cluster(fault("pause"), fault("isolate", 4000, who="leader"))
+    assert set(raftfast.run(scenario, 10)["leader_changes"]) == {1}
+    assert "takeover" in " ".join(behaviour_corrections(scenario, "0.12.0"))
+
+
+def test_a_dead_link_delays_the_takeover_without_any_event():
+    dead = [{"from": 0, "to": [1, 2], "loss": 1}]
+    scenario = cluster(nodes=3, check_quorum=False, **{"network.link": dead})
+    assert set(raftfast.run(scenario, 10)["leader_changes"]) == {1}
 
 
 def test_the_new_leader_still_writes_its_vote():

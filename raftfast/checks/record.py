@@ -140,6 +140,7 @@ class Reference(NamedTuple):
         others: Other possible reasons for a different digest, such as a new raftfast version.
         version: The version that saved the baseline, if it differs from this version.
         earlier: The scenario with that version's preset, if the preset has been corrected since.
+        is_only_upgrade: Whether the user has changed nothing but the version of raftfast.
     """
 
     record: Record | None = None
@@ -147,6 +148,7 @@ class Reference(NamedTuple):
     others: Sequence[KeyChange | str] = ()
     version: str | None = None
     earlier: Scenario | None = None
+    is_only_upgrade: bool = False
 
 
 def identity(scenario: Scenario) -> Identity:

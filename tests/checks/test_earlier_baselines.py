@@ -84,3 +84,47 @@ def test_the_corrected_count_of_messages_is_named_only_where_it_changed():
     assert not any(behaviour_corrections(changed, "0.7.0"))
     for other in (Scenario.preset("etcd-3.5", keys), Scenario.preset("tikv", keys[1:])):
         assert not any(behaviour_corrections(other, "0.6.0"))
+
+
+RESTARTS = CUT.replace("etcd-3.5", "redpanda").replace(
+    'do = "partition", groups = [[0], [1]]', 'do = "crash", who = "leader"'
+)
+
+
+def save_with_other_results(here, text, version):
+    """Imitate a release that gave other results for the same scenario."""
+    here.save(text, "--seed", 2)
+    baseline = json.loads(Path("b.json").read_text("utf-8"))
+    baseline["scenarios"]["cut"]["seed"] = 1
+    Path("b.json").write_text(json.dumps(baseline), "utf-8")
+    saved_by(version)
+
+
+@pytest.mark.slow
+def test_an_upgrade_is_not_blamed_on_the_user(here):
+    save_with_other_results(here, RESTARTS, "0.12.0")
+    texts = [here.check("--against", "b.json", "--format", form).out for form in ("table", "md")]
+    assert "The upgrade of raftfast changed the results" in texts[0]
+    for text in *texts, repr(check("raftfast.toml", against="b.json")):
+        words = " ".join(text.split())
+        assert "corrected the restart of a server" in words
+        assert "Save the baseline again with this release" in words
+        assert "before your change" not in words
+    here.save(RESTARTS)
+    saved_by("0.12.0")
+    assert "corrected" not in here.check("--against", "b.json").out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "version", "options"),
+    [
+        pytest.param(CUT, "0.12.0", [], id="no correction applies"),
+        pytest.param(RESTARTS, "0.13.0", [], id="saved after the correction"),
+        pytest.param(RESTARTS, "0.12.0", ["--allow-changed", "-s3"], id="changed by the user"),
+    ],
+)
+def test_other_changes_are_not_blamed_on_an_upgrade(here, text, version, options):
+    save_with_other_results(here, text, version)
+    words = " ".join(here.check("--against", "b.json", *options).out.split())
+    assert "The scenario changed" in words and "with this release" not in words

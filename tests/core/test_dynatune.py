@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import HealthCheck, given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 import raftfast
 from raftfast import InputError, Scenario, engine as engines
@@ -20,8 +20,8 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
 
-from ..support.examples import examples
-from ..support.scenarios import tables
+from ..support.examples import seeds
+from ..support.scenarios import Draft, short
 
 MS = 1_000_000
 CONFIGURED = {"election_ms": [1000, 2000], "heartbeat_ms": 100}
@@ -353,20 +353,10 @@ def test_a_restarted_server_uses_the_configured_timeout(engine: str) -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=examples(10), suppress_health_check=list(HealthCheck))
-@given(tables(large=False), st.integers(0, 2**64 - 1))
-def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed: int) -> None:
-    timeouts = {
-        key: value for key, value in drawn["timeouts"].items() if not key.startswith("tick")
-    }
-    drawn["timeouts"] = {**timeouts, "timer": "redraw", "detector": "dynatune"}
-    drawn["node"] = {**drawn["node"], "persistence": "durable", "writes_block": "everything"}
-    if drawn["network"].get("loss", 0) > 0.5:
-        # Tuned heartbeats would pile up behind lost ones by the ten thousand, and take minutes.
-        drawn["network"]["transport"] = "datagram"
-    protocol = drawn["protocol"]
-    drawn["protocol"] = {**protocol, "check_quorum": bool(protocol.get("check_quorum"))}
-    of = Scenario.from_dict(drawn)
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.parametrize("seed", seeds(10))
+def test_both_backends_agree(both, seed):
+    of = short(Draft(seed, given={"preset": "default", "timeouts.detector": "dynatune"}).scenario)
     python, compiled = (raftfast.run(of, 2, seed, jobs=1, engine=engine) for engine in both)
     assert python.digest == compiled.digest
     assert python.events == compiled.events

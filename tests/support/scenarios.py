@@ -1,284 +1,311 @@
-"""Hypothesis strategies for random valid scenarios, including extreme values."""
+"""Random valid scenarios, from every preset and every key of the schema.
+
+Each scenario uses only a few features and a few kinds of event, so that these meet often. Its times
+lie near its own timers, where the order of events is in doubt. A key gets its values from its type,
+so a new key needs an entry here only if its type is new or most of its values are refused.
+"""
 
 from __future__ import annotations
 
+import random
+import tempfile
+import types
+import typing
+import warnings
+from collections import defaultdict
 from contextlib import suppress
+from functools import cache
+from pathlib import Path
 from typing import Any
 
 from hypothesis import strategies as st
 
 from raftfast import InputError, Scenario
+from raftfast.scenarios import builtin, fault_events, named_strategies, preset, schema
 
-ms = st.sampled_from([0.0, 0.5, 1.0, 5.0, 30.0, 120.0])
-chances = st.sampled_from([0.0, 0.05, 0.3, 0.8])
+EVENTS = "scenario.event"
+SHAPES = ("any_faults", "leader_faults", "bad_links", "election", "built_in", "recovery")
+"""The methods of `Draft` that add the faults and the stop rule."""
+WITHOUT_EFFECT = {"name", "trials"}
+_SET_ELSEWHERE = {"seed", "cluster.nodes", "scenario.kind", EVENTS}
+_SET_ELSEWHERE |= {"stop.on", "stop.duration_ms", "stop.limit_ms"}
+FREE_KEYS = [key for key in schema.KEYS if key not in WITHOUT_EFFECT | _SET_ELSEWHERE]
+_COMMON_KEYS = ("timeouts.strategy", "network.latency_ms", "network.loss", "node.persist_ms")
+_PREREQUISITES = {
+    "network.places": "network.matrix_ms",
+    "timeouts.parameters": "timeouts.strategy",
+}
+_DELAYS = ("latency", "overhead", "process", "persist", "poll_step", "recheck")
+_MAY_PREVENT_RECOVERY = {
+    "cluster.down",
+    "cluster.quorum",
+    "timeouts.detector",
+    "network.loss",
+    "network.link",
+    "network.idle_timeout_ms",
+    "node.persistence",
+    "node.drift_ppm",
+}
+_FORMULAS = ("uniform_ms", "low_ms * (1 + u * u)", "uniform_ms * (1 + min(lost, 3) / 2)")
+_MATRICES = tempfile.TemporaryDirectory()
 
 
-def _simple_latencies() -> st.SearchStrategy[Any]:
-    return st.one_of(
-        ms,
-        st.tuples(ms, ms).map(lambda p: {"uniform": sorted(p)}),
-        st.sampled_from([{"exponential": 7.0}, {"lognormal": [10.0, 1.0]}, {"pareto": [2.0, 1.1]}]),
-        st.sampled_from(
-            [
-                {"normal": [5.0, 3.0]},
-                {"normal": [2.0, 4.0], "below": "clamp"},
-                {"normal": [10.0, 2.0], "plus": 3},
-            ]
-        ),
-    )
+def load(keys):
+    keys = dict(keys)
+    with warnings.catch_warnings(action="ignore"):
+        return Scenario.of(keys.pop("preset"), keys.pop("under", None), **keys)
 
 
-def latencies() -> st.SearchStrategy[Any]:
-    """Latencies: every distribution, and mixtures of two."""
-    mixtures = st.tuples(_simple_latencies(), _simple_latencies()).map(
-        lambda pair: {"mixture": [[0.75, pair[0]], [0.25, pair[1]]]}
-    )
-    return st.one_of(_simple_latencies(), mixtures)
+@cache
+def _presets_by_rare_feature():
+    presets = defaultdict(list)
+    for name in preset.names():
+        tables = Scenario.preset(name).to_dict()
+        for key, value in (tables["timeouts"] | tables["protocol"]).items():
+            presets[key, value if isinstance(value, str) else bool(value)].append(name)
+    return [names for names in presets.values() if len(names) < 10]
 
 
-@st.composite
-def tables(draw: st.DrawFn, large: bool = True) -> dict[str, Any]:
-    """The tables of a scenario. If `large`, a third of the clusters have 21 to 101 servers.
+class Draft:
+    """A random scenario, which grows key by key and keeps the keys that raftfast accepts.
 
-    Otherwise, no cluster has more than 9 servers.
+    It starts with the keys in `given`, and tries to draw the keys in `wanted`.
     """
-    sizes = [st.integers(1, 9), st.integers(1, 9), st.sampled_from([21, 64, 65, 101])]
-    nodes = draw(st.one_of(sizes if large else sizes[:1]))
-    low = draw(st.sampled_from([20.0, 150.0, 300.0]))
-    high = low + draw(st.sampled_from([0.0, 5.0, 150.0]))
-    kind = draw(st.sampled_from(["cold-start", "leader-crash", "steady"]))
-    running = draw(st.integers((nodes + 2) // 2, nodes))
-    order = draw(st.permutations(range(nodes)))
-    witnesses = draw(st.sampled_from([0, 0, 0, 1, 2]))
-    learners = draw(st.sampled_from([0, 0, 1, 3]))
-    timeouts: dict[str, Any] = {
-        "election_ms": [low, high],
-        "heartbeat_ms": draw(st.sampled_from([7.0, 13.0])),
-    }
-    if draw(st.booleans()):
-        timeouts["candidate_ms"] = draw(st.sampled_from([[23.0, 46.0], [100.0, 200.0], 80.0]))
-    if draw(st.integers(0, 3)) == 0:
-        timeouts |= {"election_ms": [20.0, 40.0], "candidate_ms": [20.0, 60.0], "tick_ms": 5.0}
-        timeouts["tick_phase"] = draw(st.sampled_from(["random", "aligned"]))
-    timeouts |= draw(timers(nodes, "tick_ms" in timeouts))
-    protocol = draw(protocols(nodes))
-    if timeouts.get("detector") == "dynatune" and protocol["check_quorum"] == "periodic":
-        protocol["check_quorum"] = True
-    happening = draw(st.lists(events(nodes, order[0]), max_size=4))
-    stalls = any(event["do"] == "disk-stall" for event in happening)
-    return {
-        "cluster": {
-            "nodes": nodes,
-            "down": order[running:],
-            "witnesses": sorted(order[1 : 1 + witnesses]),
-            "learners": sorted(order[1 + witnesses : 1 + witnesses + learners]),
-            "log": draw(
-                st.one_of(
-                    st.sampled_from(["equal", "equal", "distinct"]),
-                    st.lists(st.integers(0, 3), min_size=nodes, max_size=nodes),
-                )
-            ),
-        },
-        "timeouts": timeouts,
-        "protocol": protocol,
-        "network": draw(networks(nodes)),
-        "node": draw(nodes_tables("tick_ms" in timeouts)),
-        "scenario": {
-            "kind": kind,
-            "crash_phase": draw(st.sampled_from(["uniform", "synchronised"])),
-            "writes_per_s": draw(st.sampled_from([10.0, 3000.0] if stalls else [0.0, 0.0, 30.0])),
-            "event": happening,
-        },
-        "stop": draw(stops(nodes)) | ({"on": "duration"} if kind == "steady" else {}),
-    }
 
+    def __init__(self, seed, shape=None, given=(), wanted=()):
+        self.rng = rng = random.Random(seed)
+        self.shape = shape or rng.choice(SHAPES)
+        names = rng.choice([preset.names(), rng.choice(_presets_by_rare_feature())])
+        self.keys = {"preset": rng.choice(names), "seed": rng.getrandbits(63)} | dict(given)
+        self.scenario = load(self.keys)
+        self.add({"cluster.nodes": rng.choice([1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7, 9])})
+        self.nodes = self.scenario.cluster.nodes
+        for name, value in self.scenario.settings.items():
+            if rng.random() < 0.4:
+                self.add({f"settings.{name}": round(value * rng.choice([0.1, 0.2, 0.5, 2]))})
 
-@st.composite
-def timers(draw: st.DrawFn, nodes: int, ticks: bool) -> dict[str, Any]:
-    """Keys of [timeouts]: timer policy, failure detector, backoff, ranges of single servers."""
-    classes = ["redraw", "keep", "fixed", "boot"]
-    classes += ["redraw-each-tick"] if ticks else ["poll", "poll-own-draw", "jitter"]
-    timeouts: dict[str, Any] = {"timer": draw(st.sampled_from(classes))}
-    if timeouts["timer"] == "redraw" and not ticks:
-        detectors = ["none", "none", "ewma", "phi", "aten", "dynatune", "dynatune"]
-        timeouts["detector"] = draw(st.sampled_from(detectors))
-    if draw(st.integers(0, 3)) == 0:
-        timeouts["first_ms"] = draw(st.sampled_from([[60.0, 90.0], 50.0]))
-    if draw(st.integers(0, 3)) == 0:
-        timeouts["fast_forward_ms"] = draw(st.sampled_from([10.0, 500.0]))
-    if draw(st.integers(0, 3)) == 0:
-        timeouts["rank_ms"] = 25.0
-    if draw(st.integers(0, 3)) == 0:
-        timeouts["start_factor"] = 2.5
-    if draw(st.integers(0, 3)) == 0 and not ticks:
-        timeouts["poll_ms"] = draw(st.sampled_from([9.0, [5.0, 40.0]]))
-        timeouts["polled_by"] = draw(st.sampled_from(["server", "loop"]))
-        timeouts["poll_step_ms"] = draw(st.sampled_from([0.0, 4.0]))
-    if draw(st.integers(0, 2)) == 0:
-        kinds = ["rejections", "failures", "lost-elections", "kafka-2024"]
-        timeouts["backoff"] = draw(st.sampled_from(kinds))
-        timeouts["backoff_factor"] = draw(st.sampled_from([1.5, 2.0]))
-        timeouts["backoff_max_ms"] = draw(st.sampled_from([100.0, 30_000.0]))
-    timeouts["escape_ms"] = draw(st.sampled_from([0.0, 10.0]))
-    if draw(st.integers(0, 3)) == 0:
-        timeouts["server"] = [{"id": nodes - 1, "election_ms": [30.0, 60.0]}]
-        if draw(st.booleans()):
-            timeouts["server"][0]["candidate_ms"] = 40.0
-    return timeouts
+        keys = [*wanted, *rng.sample(FREE_KEYS, rng.choice([0, 0, 2, 4, 8, 16, 32]))]
+        keys += [key for key in _COMMON_KEYS if rng.random() < 0.3]
+        keys += [_PREREQUISITES[key] for key in keys if key in _PREREQUISITES]
+        if self.shape == "recovery":
+            keys = [key for key in keys if key not in _MAY_PREVENT_RECOVERY]
+        for key in keys * 2:  # A key may be valid only after another key.
+            if key not in self.keys:
+                self.add({key: self.value(key, schema.KEYS[key].kind)})
+        getattr(self, self.shape)()
 
+    def add(self, keys):
+        """Add the keys that are not yet set, unless raftfast refuses them."""
+        self.change(keys | self.keys)
 
-@st.composite
-def protocols(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
-    """The table [protocol]."""
-    often = st.integers(0, 2).map(lambda i: i == 0)
-    protocol: dict[str, Any] = {
-        "pre_vote": draw(st.sampled_from(["off", "off", "on", "log", "heartbeat-dead", "dry-run"])),
-        "step_down_timer": draw(st.sampled_from(["keep", "redraw"])),
-        "sticky": draw(st.sampled_from(["off", "off", "min", "max", "until-own-timer", 35.0])),
-        "refusals": draw(st.sampled_from(["explicit", "silent"])),
-        "check_quorum": draw(st.sampled_from([False, False, True, "periodic"])),
-        "check_quorum_ms": draw(st.sampled_from([0.0, 25.0])),
-        "catch_up_ms": draw(st.sampled_from([0.0, 0.0, 150.0])),
-        "recheck_ms": draw(st.sampled_from([None, 0, 3.0, {"uniform": [0, 9]}])),
-        "on_rejection": draw(st.sampled_from(["wait", "wait", "follower"])),
-        "wait_for": draw(st.sampled_from(["quorum", "quorum", "all", "higher"])),
-        "priority": draw(
-            st.sampled_from(
-                ["none", "none", "tie-break", "decay", "decay-fixed", "decay-skip", "escape"]
-            )
-        ),
-        "quirks": draw(
-            st.sampled_from(
-                [
-                    [],
-                    [],
-                    ["refuse-new-term"],
-                    ["restart-on-response"],
-                    ["deaf-to-responses"],
-                    ["pre-vote-own-term"],
-                    ["vote-for-leader", "persist-pre-vote", "recheck-if-late"],
-                    ["ignore-shorter-log", "pre-vote-any-log"],
-                    ["wait-after-start", "ignore-old-leader"],
-                    ["remember-leader", "leader-keeps-timer", "no-repeated-vote"],
-                ]
-            )
-        ),
-        "outdated_wait_ms": draw(st.sampled_from([0.0, 0.0, 0.0, 70.0])),
-    }
-    if draw(often):
-        protocol["repoll_ms"] = draw(st.sampled_from([8.0, 60.0]))
-        protocol["repoll_denied"] = draw(st.booleans())
-    if draw(often):
-        protocol["redraw_on_precandidate"] = draw(st.booleans())
-    if draw(often):
-        protocol["priorities"] = [1 + 7 * i % nodes for i in range(nodes)]
-    return protocol
+    def add_event(self, event):
+        self.change(self.keys | {EVENTS: [*self.keys.get(EVENTS, []), event]})
 
+    def change(self, keys):
+        with suppress(InputError):
+            self.scenario = load(keys)
+            self.keys = keys
 
-@st.composite
-def events(draw: st.DrawFn, nodes: int, transferee: int) -> dict[str, Any]:
-    """An entry of scenario.event. `transferee` is a server that can lead."""
-    ids = st.integers(0, nodes - 1)
-    kinds = ["crash", "crash", "restart", "pause", "resume", "partition", "heal", "transfer"]
-    kinds += ["isolate", "disk-stall"]
-    kinds += ["block", "unblock", "slow"] if nodes > 1 else []
-    do = draw(st.sampled_from(kinds))
-    event: dict[str, Any] = {"do": do}
-    if draw(st.booleans()):
-        event["at_ms"] = draw(st.sampled_from([0.0, 40.0, [10.0, 300.0], 250.0]))
-    else:
-        event["every_ms"] = draw(st.sampled_from([60.0, 300.0]))
-    chosen = st.sampled_from(["leader", "random"])
-    if do in ("crash", "pause", "isolate", "disk-stall"):
-        event["who"] = draw(st.one_of(chosen, ids))
-    elif do in ("restart", "resume"):
-        event["who"] = draw(st.lists(ids, min_size=1, max_size=2))
-    elif do == "partition":
-        group: list[Any] = sorted(draw(st.sets(ids, min_size=1, max_size=3)))
-        groups = [[group], [[*group, "leader"]], [[*group, "random"]], "random"]
-        event["groups"] = draw(st.sampled_from(groups))
-    elif do == "transfer":
-        if draw(st.booleans()):
-            event["to"] = transferee
-    elif do != "heal":
-        event["from"] = draw(ids)
-        event["to"] = draw(
-            st.lists(ids, min_size=1, max_size=2).filter(lambda to: set(to) != {event["from"]})
-        )
-        event["one_way"] = draw(st.booleans())
-        if do != "unblock" and draw(st.booleans()):
-            event[draw(st.sampled_from(["from", "to"]))] = draw(chosen)
-    if do == "slow":
-        event["add_ms"] = 30.0
-    if do == "disk-stall":
-        event["for_ms"] = draw(st.sampled_from([30.0, {"exponential": 100.0}]))
-    elif do not in ("restart", "resume", "heal", "unblock", "transfer") and draw(st.booleans()):
-        event["for_ms"] = draw(st.sampled_from([0.0, 70.0, {"exponential": 100.0}]))
-    return event
+    @property
+    def low_ms(self):
+        return self.scenario.timeouts.scaled_ms[0]
 
+    @property
+    def high_ms(self):
+        return self.scenario.timeouts.scaled_ms[1]
 
-@st.composite
-def networks(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
-    """The table [network]."""
-    network: dict[str, Any] = {
-        "latency_ms": draw(latencies()),
-        "loss": draw(chances),
-        "duplicate": draw(chances),
-        "ordered": draw(st.booleans()),
-        "transport": draw(st.sampled_from(["datagram", "tcp"])),
-        "idle_timeout_ms": draw(st.sampled_from([0.0, 0.0, 30.0, 200.0])),
-    }
-    if nodes > 1 and draw(st.booleans()):
-        link: dict[str, Any] = {
-            "from": 0,
-            "to": sorted(draw(st.sets(st.integers(1, nodes - 1), min_size=1, max_size=3))),
-            "one_way": draw(st.booleans()),
-            "loss": draw(st.sampled_from([0.0, 0.5, 1.0])),
+    def protocol_timers_ms(self):
+        timers_ms = {}
+        for name in self.scenario.protocol.__struct_fields__:
+            value = getattr(self.scenario.protocol, name)
+            if name.endswith("_ms") and isinstance(value, int | float) and value > 0:
+                timers_ms[f"protocol.{name}"] = value
+        return timers_ms
+
+    # Values.
+
+    def time_ms(self, key=""):
+        """Return a time near one of the scenario's timers, or a far shorter time for a delay."""
+        if any(word in key for word in _DELAYS):
+            shares = [0.001, 0.005]
+            if self.shape != "recovery":
+                shares += [0.02, 0.05, 0.1, 0.3]
+            return round(self.low_ms * self.rng.choice(shares), 3)
+        timeouts = self.scenario.timeouts
+        timers = [*timeouts.scaled_ms, *timeouts.candidate_range_ms]
+        timers += [timeouts.heartbeat_ms, timeouts.tick_ms]
+        timers += self.protocol_timers_ms().values()
+        timer_ms = self.rng.choice([ms for ms in timers if ms])
+        factor = self.rng.choice([0.2, 0.5, 0.9, 1, 1, 1.1, 2, 3, 6])
+        return round(max(timer_ms * factor, self.low_ms / 50), 3)
+
+    def distribution(self, key=""):
+        ms = self.time_ms(key)
+        bounded = [ms, ms, {"uniform": [0, 2 * ms]}, {"uniform": [ms / 2, ms]}]
+        if self.shape == "recovery":
+            return self.rng.choice(bounded)
+        with_tails = [
+            {"exponential": ms},
+            {"normal": [ms, ms / 3], "plus": ms / 2},
+            {"normal": [ms / 2, ms], "below": "clamp"},
+            {"lognormal": [ms, 0.7]},
+            {"pareto": [ms / 2, 2.5]},
+            {"mixture": [[0.9, ms / 4], [0.1, 8 * ms]]},
+        ]
+        return self.rng.choice([0, *bounded, *bounded, *with_tails])
+
+    def server(self):
+        return self.rng.randrange(self.nodes)
+
+    def servers(self):
+        count = self.rng.randint(1, min(3, (self.nodes + 1) // 2))
+        return self.rng.sample(range(self.nodes), count)
+
+    def target(self):
+        roles = ["leader", "leader", "follower", "random"]
+        return self.rng.choice([*roles, self.server(), self.servers()])
+
+    def matrix_file(self):
+        times_ms = [self.time_ms("latency") for _ in range(3)]
+        places = [f"r{i}" for i in range(self.nodes)]
+        lines = [",".join(["", *places])]
+        for place in places:
+            row = [0 if other == place else self.rng.choice(times_ms) for other in places]
+            lines.append(",".join(map(str, [place, *row])))
+        path = Path(_MATRICES.name, f"{self.rng.getrandbits(40)}.csv")
+        path.write_text("\n".join(lines), "utf-8")
+        return str(path)
+
+    def number(self, key):
+        if key.endswith(("_ms", "sticky")):
+            return self.time_ms(key)
+        return self.rng.choice([0.7, 1.5, 3])
+
+    def record(self, key):
+        fields = schema.RECORD_KEYS[key]
+        names = [name for name in fields if fields[name].needed or self.rng.random() < 0.5]
+        return {name: self.value(name, fields[name].kind) for name in names}
+
+    def value(self, key, kind):
+        """Return a random value of a type of the schema."""
+        rng = self.rng
+        by_key = {
+            "timeouts.strategy": lambda: rng.choice(list(named_strategies.all_strategies())),
+            "timeouts.formula": lambda: rng.choice(_FORMULAS),
+            "timeouts.parameters": lambda: rng.choice([{"share": 0.5}, {"factor": 2}]),
+            "network.places": lambda: [f"r{self.server()}" for _ in range(self.nodes)],
+            "scenario.writes_per_s": lambda: round(1000 / self.time_ms(), 3),
+            "node.drift_ppm": lambda: rng.choice([100, 10_000, 200_000]),
         }
-        if draw(st.booleans()):
-            link["latency_ms"] = draw(latencies())
-        network["link"] = [link]
-    return network
-
-
-@st.composite
-def nodes_tables(draw: st.DrawFn, ticks: bool) -> dict[str, Any]:
-    """The table [node]."""
-    node: dict[str, Any] = {"drift_ppm": draw(st.sampled_from([0.0, 0.0, 200.0, 100_000.0]))}
-    if draw(st.integers(0, 2)) == 0:
-        # 40 ms per message overloads the servers of a large cluster.
-        node["process_ms"] = draw(
-            st.sampled_from([0.1, 2.0, 40.0, {"exponential": 4.0}, {"uniform": [0, 9]}])
-        )
-    waits = ["everything", "nothing"] + ["sending", "sending"] * ticks
-    node["writes_block"] = draw(st.sampled_from(waits))
-    node["candidacy"] = draw(st.sampled_from(["before", "timer-first", "overlapped"]))
-    persist = draw(st.integers(0, 3))
-    if persist == 0:
-        node["persist_ms"] = draw(st.sampled_from([1.0, 15.0, {"normal": [2.0, 1.5]}]))
-    elif persist == 1:
-        node["persist"] = {
-            "candidate": 2.0,
-            "term": draw(latencies()),
-            "vote": {"normal": [1.0, 1.3], "below": "clamp"},
-            "lead": 3.0,
+        by_type = {
+            schema.File: self.matrix_file,
+            schema.Ids: self.servers,
+            schema.IdOrIds: self.servers,
+            schema.Share: lambda: rng.choice([0, 0.001, 0.02, 0.1, 0.3]),
+            schema.Distribution: lambda: self.distribution(key),
+            bool: lambda: rng.random() < 0.7,
+            int: self.server,
+            float: lambda: self.number(key),
         }
-    elif node["candidacy"] == "before":
-        node["persistence"] = draw(st.sampled_from(["durable", "none"]))
-    return node
+        if draw := by_key.get(key) or by_type.get(kind):
+            return draw()
+        if key in schema.RECORDS:
+            return [self.record(key)]
 
+        origin, parts = typing.get_origin(kind), typing.get_args(kind)
+        if origin is typing.Annotated:
+            return self.value(key, parts[0])
+        if origin is typing.Literal:
+            return rng.choice(parts)
+        if origin in (typing.Union, types.UnionType):
+            return self.value(key, rng.choice([part for part in parts if part is not type(None)]))
+        assert origin is tuple, f"Draft.value cannot draw {key}"
+        return self.items(key, parts)
 
-@st.composite
-def stops(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
-    """The table [stop]. Half of the rules continue after the first leader."""
-    limit = 1500.0 if nodes < 10 else 300.0
-    on = draw(st.sampled_from(["leader", "followed", "committed", "stable", "duration"]))
-    return {
-        "on": on,
-        "stable_ms": limit / 4,
-        "duration_ms": limit / 2,
-        "limit_ms": limit,
-    }
+    def items(self, key, parts):
+        """Return a range, a few choices, or a value for each server."""
+        rng = self.rng
+        if parts[1] is not Ellipsis:
+            low_ms = self.time_ms(key)
+            return [low_ms, round(low_ms * rng.choice([1, 1.15, 2, 2]), 3)]
+        if typing.get_origin(parts[0]) is typing.Literal:
+            return rng.sample(typing.get_args(parts[0]), rng.randint(1, 4))
+        return [self.value(key, parts[0]) for _ in range(self.nodes)]
+
+    def event(self, do, until_ms, repeats):
+        rng = self.rng
+        fields = {
+            "who": self.target(),
+            "from": self.target(),
+            "to": self.target(),
+            "one_way": rng.random() < 0.6,
+            "for_ms": self.distribution(),
+            "add_ms": self.time_ms(),
+            "groups": rng.choice(["random", [self.servers()], [[self.target(), self.server()]]]),
+        }
+        needed, optional = fault_events._KEYS[do]
+        names = [*needed, *(name for name in optional if rng.random() < 0.8)]
+        event = {"do": do} | {name: fields[name] for name in names}
+        if repeats and rng.random() < 0.7:
+            return event | {"every_ms": self.high_ms * rng.choice([0.5, 1, 2, 4, 8])}
+        if rng.random() < 0.7:
+            return event | {"at_ms": [0, until_ms]}
+        return event | {"at_ms": rng.choice([0, min(self.time_ms(), until_ms)])}
+
+    def add_events(self, count, until_ms, repeats=True):
+        kinds = self.rng.sample(list(fault_events._KEYS), self.rng.choice([1, 2, 4, 12]))
+        kinds.append(self.rng.choice(["crash", "pause", "isolate", "partition"]))
+        if "disk-stall" in kinds:
+            self.add({"scenario.writes_per_s": round(5000 / self.low_ms, 3)})
+        for _ in range(count):
+            self.add_event(self.event(self.rng.choice(kinds), until_ms, repeats))
+
+    def add_stop(self, rules, timeouts):
+        limit_ms = round(timeouts * self.high_ms)
+        stop = {"stop.on": self.rng.choice(rules), "stop.limit_ms": limit_ms}
+        kinds = ["cold-start", "leader-crash"]
+        if stop["stop.on"] == "duration":
+            stop["stop.duration_ms"] = limit_ms
+            kinds += ["steady"] * 6
+        self.add(stop)
+        self.add({"scenario.kind": self.rng.choice(kinds)})
+
+    # Shapes.
+
+    def any_faults(self):
+        self.add_stop(["leader", "followed", "committed", "stable", *["duration"] * 4], 30)
+        self.add_events(self.rng.choice([1, 1, 2, 4, 8]), 5 * self.high_ms)
+
+    def leader_faults(self):
+        """Hit each new leader soon after its election, while the earlier leaders return."""
+        self.add_stop(["stable", *["duration"] * 6], 30)
+        # If the protocol's timers outlast an election, the next leader meets them.
+        for key in self.protocol_timers_ms():
+            if self.rng.random() < 0.7:
+                self.change(self.keys | {key: self.high_ms * self.rng.choice([2, 4, 8])})
+        for do in self.rng.sample(["pause", "isolate", "crash"], self.rng.randint(1, 3)):
+            every_ms = self.high_ms * self.rng.choice([1, 2, 4])
+            longest_ms = max([self.high_ms, *self.protocol_timers_ms().values()])
+            for_ms = {"uniform": [0, 3 * longest_ms + self.time_ms()]}
+            self.add_event({"do": do, "who": "leader", "every_ms": every_ms, "for_ms": for_ms})
+        self.add_events(self.rng.choice([0, 0, 1, 2]), 20 * self.high_ms)
+
+    def bad_links(self):
+        """Add no events, so that the event loop takes its fast path."""
+        self.add_stop(["followed", "committed", "stable", *["duration"] * 9], 20)
+        losses = self.rng.choices([0.3, 0.7, 1, 1], k=self.rng.randint(1, 3))
+        self.add({schema.LINKS: [self.record(schema.LINKS) | {"loss": loss} for loss in losses]})
+
+    def election(self):
+        self.add_stop(["leader", "leader", "followed", "committed"], 8)
+
+    def built_in(self):
+        self.add({"under": self.rng.choice(builtin.names())})
+
+    def recovery(self):
+        """Add faults that a test can end, in a cluster that should then recover."""
+        self.add_stop(["duration"], 10)
+        self.add_events(self.rng.choice([4, 8, 16]), 9 * self.high_ms, repeats=False)
 
 
 NANOSECOND, LONGEST = 1e-6, 1e9
@@ -319,7 +346,7 @@ EXTREMES: dict[str, list[Any]] = {
     **{f"node.persist.{name}": DISTRIBUTIONS for name in ("candidate", "term", "vote", "lead")},
     "node.drift_ppm": [1e-300, 999_999.999_999],
 }
-"""The smallest and largest values of keys; `tables` covers integers, sizes and stop rules."""
+"""The smallest and largest values of keys."""
 
 
 def short(scenario: Scenario) -> Scenario:
@@ -340,19 +367,23 @@ def short(scenario: Scenario) -> Scenario:
     return scenario.replace(**{f"stop.{key}": value for key, value in stop.items()})
 
 
+def _with_extremes(draft):
+    """Repeat the events up to 50 times, and give up to 4 keys their smallest or largest value."""
+    events = draft.keys.get(EVENTS, []) * draft.rng.choice([1, 8, 50])
+    draft.change(draft.keys | {EVENTS: events})
+    for key in draft.rng.sample(list(EXTREMES), draft.rng.randint(1, 4)):
+        draft.change(draft.keys | {key: draft.rng.choice(EXTREMES[key])})
+    return draft
+
+
 @st.composite
-def extremes(draw: st.DrawFn, large: bool = True) -> Scenario:
-    """A scenario with up to 200 events, and up to 4 keys at their smallest or largest value."""
-    drawn = draw(tables(large))
-    drawn["scenario"]["event"] *= draw(st.sampled_from([1, 8, 50]))
-    scenario = Scenario.from_dict(drawn)
-    for key in draw(st.lists(st.sampled_from(list(EXTREMES)), max_size=4)):
-        # The value may conflict with other keys.
-        with suppress(InputError):
-            scenario = scenario.replace(**{key: draw(st.sampled_from(EXTREMES[key]))})
-    return short(scenario)
-
-
-def scenarios(large: bool = True) -> st.SearchStrategy[Scenario]:
-    """Valid scenarios, with usual and with extreme values; `large` as for `tables`."""
-    return st.one_of(tables(large).map(Scenario.from_dict), extremes(large))
+def scenarios(draw: st.DrawFn, large: bool = True) -> Scenario:
+    """Short scenarios, half of them with extreme values. If `large`, a third have many servers."""
+    given = {}
+    if large and draw(st.integers(0, 2)) == 2:
+        given = {"preset": "default", "cluster.nodes": draw(st.sampled_from([21, 64, 65, 101]))}
+    draft = Draft(draw(st.integers(0, 2**32)), given=given)
+    if draw(st.booleans()):
+        draft = _with_extremes(draft)
+    with warnings.catch_warnings(action="ignore"):
+        return short(draft.scenario)

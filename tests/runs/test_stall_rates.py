@@ -76,6 +76,16 @@ def test_a_burst_has_as_many_links_as_it_takes_to_depose_a_leader(protocol, expe
     assert {*map(tuple, rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS]].tolist())} == expected
 
 
+def test_one_chance_election_does_not_hide_the_harmful_burst_length():
+    def play(rows):
+        rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 4
+        rows[0, c.EPISODE_CHANGES] = 1
+        return rows
+
+    rows = Bursts(engine_config(Scenario.from_dict({"network.loss": 0.03})), play).episodes(0, 0)
+    assert rows[:, c.EPISODE_LENGTH].max() == 5
+
+
 def test_a_loss_burst_is_weighted_by_its_probability_on_the_link_from_the_leader():
     def play(rows):
         rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 3

@@ -111,6 +111,12 @@ class Cells:
             high[is_bound] = (2 * value - low)[is_bound]
         return Estimates(value, low, high)
 
+    def slowest_ms(self, name: str) -> Floats:
+        """Return the time of each point's slowest trial, or nan if the metric has no such time."""
+        if not is_time(name) or is_from_stalls(name):
+            return np.full(self._points.shape, np.nan)
+        return np.asarray(self.of(self._result[f"{Metric.of(name).column}.max"], np.nan))
+
     def _bounds(self, name: str, is_bound: Bools) -> Floats:
         metric = Metric.of(name)
         if (

@@ -7,9 +7,11 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
+from raftfast.output.reports.recommendation_text import RecommendationText
+from raftfast.output.reports.tied_sweep import tied_sweep
 from raftfast.sweeps.analysis.cells import NEEDLESS
 from raftfast.sweeps.analysis.close_calls import narrow_miss, narrow_pass
-from raftfast.sweeps.analysis.regret import Costs, decide
+from raftfast.sweeps.analysis.regret import Costs, Screen, decide
 from raftfast.sweeps.analysis.ties import find_ties
 
 from ...support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
@@ -118,3 +120,60 @@ def test_a_miss_is_close_only_if_every_condition_may_pass(rate, defect, is_close
     decision = decide(costs, limits, np.array([[0, defect], [0, 0], [0, 0]]))
     assert (decision.winner, decision.best_clear_pass) == (1, 2)
     assert (decision.borderline_fail is not None) == is_close
+
+
+@pytest.mark.parametrize(
+    ("high_ms", "is_bound", "ending"),
+    [
+        (109, False, "100 ms at latency_ms = 2, the worst case."),
+        (111, False, "the worst case, but it may be as high as 111 ms."),
+        (math.nan, False, "the worst case, but there are too few trials to bound it."),
+        (150, True, "at least 100 ms at latency_ms = 2, the worst case."),
+    ],
+)
+def test_the_winners_time_comes_with_a_wide_interval_of_any_condition(high_ms, is_bound, ending):
+    found = recommended(spec_of({TIMEOUT: [1000, 2000], "latency": [1, 2]}), [90, 100, 200, 200])
+    found.estimates.high[0, 0] = high_ms
+    found.is_bound[0] = is_bound
+    assert RecommendationText(found).worst_case().endswith(ending)
+
+
+def test_the_lower_end_is_stated_if_large_values_are_best():
+    found = replace(recommended(PAIR), by="terms.mean", largest=True)
+    found.estimates.low[0] = 80
+    assert RecommendationText(found).worst_case().endswith("but it may be as low as 80.")
+
+
+@pytest.mark.parametrize(
+    ("low_ms", "slowest_ms", "tied"), [(359, 120, [1, 2]), (361, 120, [1]), (361, math.nan, [1, 2])]
+)
+def test_an_open_interval_does_not_tie_a_far_slower_configuration(low_ms, slowest_ms, tied):
+    metric = estimates([[100, 150], [160, 100], [900, 150]])
+    metric.high[:] = math.nan
+    metric.low[2, 0] = low_ms
+    costs = Costs.from_times(metric, slowest_ms=np.array([[slowest_ms, 999], [999] * 2, [999] * 2]))
+    assert decide(costs, [], np.zeros((3, 2))).tied == tied
+
+
+@pytest.mark.parametrize(("ties", "is_cut"), [(31, False), (32, True), (139, True)])
+def test_among_many_ties_only_the_best_are_swept_again(ties, is_cut):
+    timeouts = list(range(1000, 15_000, 100))
+    found = recommended(spec_of({TIMEOUT: timeouts}))
+    decision = replace(found.decision, tied=list(range(1, ties + 1)), tie_narrowing=math.inf)
+    advice, lines = tied_sweep(replace(found, decision=decision), [])
+    assert ("only the best 32" in advice) == is_cut
+    assert str(timeouts[:32]) in str(lines)
+
+
+def test_the_table_of_rejections_is_not_rebuilt_for_each_row():
+    class RejectingMost(Screen):
+        reads = 0
+
+        @property
+        def rejected(self):
+            self.reads += 1
+            return dict.fromkeys(range(1, 100), 1)
+
+    screen = RejectingMost()
+    decide(Costs.from_times(estimates(np.ones((100, 1)))), [], np.zeros((100, 1)), screen)
+    assert screen.reads < 10

@@ -45,6 +45,10 @@ LIMITS = [
     ),
     ("default", {"election.low": 51}, {"election.low": 50}, FAILS, NO_LEADER),
     ("redis-cluster", {}, {"election.low": 40}, NEEDS, "no setting for its election timeout"),
+    ("rabbitmq-ra", {}, {"election": [60, 626]}, NEEDS, "no setting for its election timeout"),
+    ("rabbitmq-ra", {}, {"election.high": 200}, NEEDS, "no setting for its election timeout"),
+    ("braft", {"timeouts.scale": 0.51}, {"timeouts.scale": 0.5}, NEEDS, "max_clock_drift_ms"),
+    ("braft", {}, {"timeouts.scale": 0.3}, NEEDS, "max_clock_drift_ms"),
     ("rethinkdb", {}, {"election.high": 1500}, NEEDS, "no setting for its election timeout"),
     ("nomad", {"raft_multiplier": 3}, {"heartbeat": 150}, NEEDS, "follows raft_multiplier"),
     ("ratis", {"raft.server.rpc.timeout.min": 333}, {"heartbeat": 50}, NEEDS, "its heartbeat"),
@@ -130,9 +134,13 @@ def test_only_the_point_that_gives_a_lease_is_refused():
 
 
 def test_no_problem_quotes_a_negative_setting():
-    problem = problems(Scenario.of("braft", election=500))[0]
+    problem = problems(
+        Scenario.of(
+            "cockroachdb-leader-leases", kind="cold-start", tick_ms=0, heartbeat=50, election=400
+        )
+    )[0]
     assert problem.severity == REFUSED
-    assert problem.sentence.startswith("No election_timeout_ms gives")
+    assert "gives so short a timeout" in problem.sentence
 
 
 @pytest.mark.parametrize("name", ["nuraft", "openraft", "openraft-0.9.9", "braft", "kafka"])

@@ -196,7 +196,7 @@ def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch)
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
         return SimpleNamespace(expectation=lambda: expectation)
 
-    monkeypatch.setattr("raftfast.comparisons.prices.LongTrials", trials)
+    monkeypatch.setattr("raftfast.runs.long_run.cluster.LongTrials", trials)
     found = prices(FAST, SLOW, stalls=(1, 5), seed=7, crashes_per_month=3, jobs=1, metrics="terms")
     assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2
 

@@ -28,6 +28,7 @@ TOLERANCE = {"rel_tol": 1e-6, "abs_tol": 1e-12}
 """Libraries and processors differ in the last digits of floats."""
 
 _LEFT_OUT = {"raftfast", "read", "notes", "source", "date", "subject", "digest", "reference_digest"}
+_LEFT_OUT.add("running")  # The interpreted backend does not measure it.
 _SENTENCES = {"words", "problem", "extra"}
 """Only the numbers in these sentences are pinned."""
 _LABELS = ("benchmark", "scenario", "name", "metric", "threshold", "index", "point")

@@ -15,8 +15,10 @@ from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import PAIRWISE_METRICS, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
 from ...comparisons.sweep_points import averaged_rows
+from ...runs.long_run.expectation import FAILOVERS
 from ...runs.result import Result
 from ...scenarios.named_strategies import all_strategies
+from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes
 from .many_sides import Row, draw_many_sides
@@ -152,9 +154,10 @@ def draw_in_rows(
         side = compared.sides[place]
         assert side.result is not None
         strategy = side.result.scenario.strategy
+        estimates = {metric: _estimate(compared, side.name, metric) for metric in metrics}
         row = Row(
             names[place],
-            {metric: side.result.estimate(metric) for metric in metrics},
+            estimates,
             is_reference=place == 0,
             remark="no leader" if side.censored == side.trials else "",
             is_custom=strategy is not None and strategy not in all_strategies(),
@@ -169,7 +172,17 @@ def draw_in_rows(
             draw_curve(axes, sample, shade=0.1, **look)
         mark_limits(axes, samples)
 
-    return draw_many_sides(list(results), metrics, title, facts, draw_curves, heading=heading)
+    curves = None if metrics[0] in FAILOVERS else draw_curves
+    return draw_many_sides(list(results), metrics, title, facts, curves, heading=heading)
+
+
+def _estimate(compared: Compared, name: str, metric: str) -> Estimate:
+    if metric not in FAILOVERS:
+        return compared[name].estimate(metric)
+    if name not in compared.running:
+        return Estimate(None)
+    expectation = compared.running[name]
+    return Estimate(getattr(expectation, metric), *expectation.interval(metric))
 
 
 @style()

@@ -1,0 +1,34 @@
+"""Recognises scenarios whose running cluster may fail over differently from their trials.
+
+A trial crashes a random server in the first term. A running cluster instead loses the server that
+it has elected, and its servers remember earlier heartbeats and elections.
+"""
+
+from __future__ import annotations
+
+from .faults import has_lasting_fault
+from .named_strategies import is_code
+from .scenario import Scenario
+from .simulated import Simulated
+
+
+def depends_on_past(scenario: Simulated) -> bool:
+    """Return whether trials begin with a crash whose failover may depend on earlier events."""
+    if scenario.scenario.kind != "leader-crash":
+        return False
+    timeouts = scenario.timeouts
+    remembers = timeouts.detector == "dynatune" or is_code(timeouts.strategy)
+    prefers_servers = bool(timeouts.server) or scenario.protocol.priority != "none"
+    if timeouts.formula:
+        from .formulas import HISTORY, PER_SERVER_INPUTS, names_in
+
+        names = names_in(timeouts.formula)
+        lists = [name for name, value in timeouts.parameters or () if isinstance(value, tuple)]
+        remembers |= not names.isdisjoint(HISTORY)
+        prefers_servers |= not names.isdisjoint(["server", *PER_SERVER_INPUTS, *lists])
+    return remembers or (prefers_servers and scenario.cluster.leader is None)
+
+
+def has_other_faults(scenario: Scenario) -> bool:
+    """Return whether the scenario has faults that a simulation with --stalls would drop."""
+    return bool(scenario.scenario.event) or has_lasting_fault(scenario)

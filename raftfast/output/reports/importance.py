@@ -32,10 +32,11 @@ class ImportanceReport(Report):
 
     ranking: Importance
     unfinished: Sequence[Item] = ()
+    notes: Sequence[str] = ()
 
     def document(self, width: int | None = None) -> Document:
         last = self.unfinished if width else self.repeat()
-        return Document([*sections(self.ranking), last])
+        return Document([*sections(self.ranking), self.notes, last])
 
     def json(self) -> object:
         return asdict(self.ranking)

@@ -7,7 +7,7 @@ import warnings
 from ...errors import Notice
 from ...scenarios.corrections import LATEST, behaviour_corrections
 from ...scenarios.description import find_preset
-from ...scenarios.preset import is_before
+from ...scenarios.preset import is_before, packaged_toml
 from .spec import Spec
 
 _TABLES = ("cluster", "protocol", "scenario", "stop")
@@ -27,10 +27,12 @@ def corrections_since(spec: Spec, version: str) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def warn_of_old_braft(spec: Spec, path: str) -> None:
-    """Warn if a stored sweep has the braft preset of 0.11.0 or earlier, which polled all timers."""
-    presets = (layer for layer in spec.parts.base.all_layers() if find_preset([layer]) == "braft")
-    if any("timeouts.poll_ms" in layer.values for layer in presets):
-        problem = "this sweep has an old braft preset, whose late heartbeats cause false elections"
-        remedy = "to correct that, repeat the sweep with a new file"
-        warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)
+def warn_of_old_presets(spec: Spec, path: str) -> None:
+    """Warn if a stored sweep has an earlier version of a preset whose results mislead."""
+    misleading = packaged_toml("earlier_presets.toml")["misleading"]
+    for layer in spec.parts.base.all_layers():
+        name = find_preset([layer])
+        if name in misleading and misleading[name]["key"] in layer.values:
+            problem = f"this sweep has an old {name} preset, {misleading[name]['flaw']}"
+            remedy = "to correct that, repeat the sweep with a new file"
+            warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)

@@ -18,6 +18,13 @@ from .configurations import ABSENT
 from .regret import Screen
 
 _BATCH = 64
+_SAMPLE_SIZE = 50
+
+
+def sampled_points(points: Sequence[int]) -> list[int]:
+    """Return all of a few points, or some evenly spaced points with the first and the last."""
+    places = np.linspace(0, len(points) - 1, min(len(points), _SAMPLE_SIZE)).round()
+    return [int(points[int(place)]) for place in places]
 
 
 class WorstProblem(NamedTuple):
@@ -34,15 +41,16 @@ class WorstProblem(NamedTuple):
 def worst_problems(spec: Spec, points: Sequence[int], *, draws: bool = False) -> list[WorstProblem]:
     """Return each problem of these points once, the most severe first.
 
-    With `draws`, the timeouts of a formula or a class are sampled at the first and the last point.
+    With `draws`, the timeouts of a formula or a class are drawn at the `sampled_points`.
     """
+    drawn_points = sampled_points(points) if draws else []
     by_rule: dict[str, dict[int, Problem]] = {}
     for point in points:
         with suppress(InputError):  # An invalid point of a large sweep has no results anyway.
             scenario = spec.simulated(point)
             system = spec._real_system(point)
             problems = find_problems(scenario, system)
-            if draws and point in (points[0], points[-1]):
+            if point in drawn_points:
                 problems += failures(scenario, system)
             for problem in problems:
                 by_rule.setdefault(problem.rule, {})[point] = problem

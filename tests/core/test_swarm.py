@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.core.constants import ON_NEW_TERM
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import fault_events, preset, schema
 
@@ -63,6 +64,19 @@ def recovers(keys, trials):
     return all(unavailable_ms(settled_ms) == unavailable_ms(settled_ms + 3 * repair_ms))
 
 
+def may_never_recover(scenario):
+    """Whether the scenario is unsafe, or a server with an outdated log can prevent all elections.
+
+    If each new term restarts the timers, such a server only needs to have the shortest timeouts.
+    """
+    config = engine_config(scenario)
+    timeouts = scenario.timeouts
+    restarts_timers = (config.timers.redraw_on | config.timers.restart_on) & ON_NEW_TERM
+    may_be_faster = timeouts.formula or timeouts.candidate_ms or timeouts.server
+    can_disrupt = scenario.protocol.pre_vote == "off" and restarts_timers and may_be_faster
+    return can_disrupt or is_unsafe_on_purpose(config)
+
+
 def assert_recovery(keys, trials):
     """A cluster must recover if it elects and keeps a leader without faults."""
     if recovers(keys, trials):
@@ -82,7 +96,7 @@ def assert_laws(draft):
             return
         assert_consistent_metrics(scenario, run(scenario, trials))
         shortcuts.assert_shortcuts_change_nothing(scenario, 1 + trials // 10)
-        if draft.shape == "recovery" and not is_unsafe_on_purpose(engine_config(scenario)):
+        if draft.shape == "recovery" and not may_never_recover(scenario):
             assert_recovery(draft.keys, 2 + trials // 50)
     except Exception as error:
         error.add_note(scenario.to_short_toml())

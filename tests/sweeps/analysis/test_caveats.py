@@ -1,6 +1,7 @@
 """Ties and close calls, and the number of trials that would settle them."""
 
 import math
+import re
 from dataclasses import replace
 
 import numpy as np
@@ -16,6 +17,7 @@ from raftfast.sweeps.analysis.ties import find_ties
 
 from ...support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
 
+ADAPTIVE = {"metric": "election_ms.p99", "precision": 0.01, "max_trials": 4000}
 PAIR = spec_of({TIMEOUT: [1000, 2000]})
 
 
@@ -155,14 +157,24 @@ def test_an_open_interval_does_not_tie_a_far_slower_configuration(low_ms, slowes
     assert decide(costs, [], np.zeros((3, 2))).tied == tied
 
 
-@pytest.mark.parametrize(("ties", "is_cut"), [(31, False), (32, True), (139, True)])
-def test_among_many_ties_only_the_best_are_swept_again(ties, is_cut):
+@pytest.mark.parametrize(
+    ("ties", "trials", "tables", "advised"),
+    [
+        (31, 200, {}, 2000),
+        (32, 200, {}, 10_000),
+        (139, 50, {}, 5000),
+        (139, 2000, {}, 20_000),
+        (139, 200, {"trials": 200, "adaptive": ADAPTIVE}, 2000),
+    ],
+)
+def test_among_many_ties_only_the_best_are_swept_again(ties, trials, tables, advised):
     timeouts = list(range(1000, 15_000, 100))
-    found = recommended(spec_of({TIMEOUT: timeouts}))
+    found = recommended(spec_of({TIMEOUT: timeouts}, **tables))
     decision = replace(found.decision, tied=list(range(1, ties + 1)), tie_narrowing=math.inf)
-    advice, lines = tied_sweep(replace(found, decision=decision), [])
-    assert ("only the best 32" in advice) == is_cut
+    advice, lines = tied_sweep(replace(found, decision=decision, trials=trials), [])
+    assert ("only the best 32" in advice) == (ties >= 32)
     assert str(timeouts[:32]) in str(lines)
+    assert re.search(rf"trials={advised}\b", str(lines))
 
 
 def test_the_table_of_rejections_is_not_rebuilt_for_each_row():

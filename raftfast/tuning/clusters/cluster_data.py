@@ -88,7 +88,7 @@ class Election:
 
     - "first": The cluster is new, or the logs begin with its start.
     - "transfer": The leader handed over its leadership, on request or while shutting down.
-    - "restart": The leader had stopped.
+    - "restart": The leader had stopped, or was removed from the cluster.
     - "stall": A logged stall was long enough to cause the election.
     - "rejoin": A follower came back with a higher term.
     - "quorum": The leader stepped down because it had lost contact with a majority.

@@ -57,6 +57,7 @@ class EtcdCauses:
             {campaign for log in logs for campaign in log.campaigns}, key=_term
         )
         self._step_downs = sorted({step_down for log in logs for step_down in log.step_downs})
+        self._removals = [removal for log in logs for removal in log.removed_s.items()]
         self._downtimes: defaultdict[str | None, list[Downtime]] = defaultdict(list)
         for downtime in sorted(downtimes):
             self._downtimes[downtime.member].append(downtime)
@@ -161,6 +162,10 @@ class EtcdCauses:
     def _had_stopped(self, change: Succession) -> bool:
         if not change.old_leader:  # If all members restarted, the unknown leader did too.
             return len(_opening_starts(change)) >= self._size
+        # A leader that is removed from the cluster exits without a transfer.
+        removals_s = (at_s for member, at_s in self._removals if member == change.old_leader)
+        if any(change.at_s - GAP_S < at_s < change.at_s for at_s in removals_s):
+            return True
         if end := change.end:
             if end.kind != "started":
                 return False

@@ -5,12 +5,15 @@ from __future__ import annotations
 import csv
 import io
 import json
+from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 from raftfast import InputError, Notice, check, history
+from raftfast.checks.history import History, HistoryPoint, HistoryStep, Trend, Version
 from raftfast.output.reports.history import HistoryReport
 
 from ..support.benchmark_files import autosave, go, google, hyperfine, pytest_json, write_run
@@ -205,3 +208,66 @@ def test_a_drift_has_no_steps_in_any_format():
     text, trend, marked = formats(*(f"{number}.txt" for number in range(5)), "--metrics", "mean")
     assert "gradually" in text
     assert (trend["steps"], trend["is_drift"], marked) == ([], True, [])
+
+
+def headline(result):
+    return " ".join(str(result).split("\n\n")[1].split())
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(("levels_ns", "word"), [((200, 360), "slower"), ((360, 200), "faster")])
+def test_a_lasting_step_in_single_values_leads_the_report(levels_ns, word):
+    paths = [Path(f"v{number}.txt") for number in range(8)]
+    for path, time_ns in zip(paths, np.repeat(levels_ns, 4) + 2 * [1, -2, 3, -1], strict=True):
+        path.write_text(f"BenchmarkGet-8 500000 {time_ns} ns/op\n", "utf-8")
+    assert headline(history(*paths)).startswith(f"BenchmarkGet became {word} in a step")
+
+
+def stepping(name, levels, metric="election_ms.mean", **fields):
+    """Return a trend with a step between any two levels, whose ends do not clearly differ."""
+    points = [HistoryPoint(i, level, (None, None)) for i, level in enumerate(levels)]
+    changes = [HistoryStep(i, *pair) for i, pair in enumerate(pairwise(levels), 1)]
+    return Trend(name, metric, points, None, changes, is_drift=False, **fields)
+
+
+def headline_of(*trends):
+    versions = [Version(f"v{point.version}") for point in trends[0].points]
+    return headline(History("Files", versions, trends, []))
+
+
+@pytest.mark.parametrize(
+    ("levels", "of_benchmark", "of_others"),
+    [
+        ([100, 180], "A became slower", "of A rose"),
+        ([180, 100], "A became faster", "of A fell"),
+        ([100, 105], "A became slower", "of A rose"),
+        ([100, 900, 116], "A became slower", "of A rose"),
+        ([100, 900, 114], "A changed for a while", "of A changed"),
+        ([100, 50, 102], "A changed for a while", "of A changed"),
+        ([100, 50, 150], "A became slower", "of A rose"),
+        ([100, 180, 100, 180], "A became slower", "of A rose"),
+        ([0, 5], "A became slower", "of A rose"),
+        ([0, 5, 0], "A changed for a while", "of A changed"),
+    ],
+)
+def test_a_step_is_temporary_only_if_later_steps_undo_it(levels, of_benchmark, of_others):
+    text = headline_of(stepping("A", levels, verdict="undecided"))
+    assert of_benchmark in text
+    assert ("for a while" in text) != ("no later step" in text)
+    assert of_others in headline_of(stepping("A", levels))
+
+
+def test_a_faster_processor_does_not_undo_a_step():
+    trend = stepping("A", [100, 150, 70, 100], verdict="undecided")
+    first, change, second = trend.steps
+    trend = replace(trend, steps=[first, second], processor_changes=[change])
+    assert headline_of(trend).startswith("A became slower")
+
+
+def test_a_lasting_regression_comes_before_other_steps():
+    levels = {"A": [10, 20, 10], "B": [10, 8, 6], "C": [10, 13, 16]}
+    assert "of C rose" in headline_of(*(stepping(*item) for item in levels.items()))
+    benchmarks = [stepping(*item, verdict="undecided") for item in levels.items()]
+    assert headline_of(*benchmarks).startswith("C became slower")
+    failures = stepping("D", [0, 0.1, 0.2], "rate.censored", verdict="undecided")
+    assert headline_of(*benchmarks, failures).startswith("D became less reliable")

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+import warnings
 from contextlib import closing
 from functools import cache, partial
 
@@ -287,3 +288,23 @@ def test_every_command_can_spawn_its_workers(spawned, rough_rates, monkeypatch, 
     done = command(*line.split(), "-j", "2", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert os.times().children_user > before
+
+
+@pytest.mark.posix("fork")
+def test_the_warning_about_threads_is_ignored_only_for_our_own_forks(monkeypatch):
+    real_fork = os.fork
+
+    def warn():
+        text = "This process (pid=1) is multi-threaded, use of fork() may lead to deadlocks."
+        warnings.warn(text, DeprecationWarning, stacklevel=2)
+
+    def fork():  # Since Python 3.15, the filter "error" turns the real warning into an exception.
+        warn()
+        return real_fork()
+
+    monkeypatch.setattr(os, "fork", fork)
+    monkeypatch.setattr(processes, "forks", lambda: True)
+    with closing(processes.Pool(process_id, 2)) as pool:
+        assert pool.submit(0).result() != os.getpid()
+        with pytest.raises(DeprecationWarning):
+            warn()

@@ -23,7 +23,13 @@ def pairs(table: Mapping[str, Any]) -> list[str]:
 
 def dotted_pairs(keys: Mapping[str, Any]) -> list[str]:
     """Like `pairs`, but leave a key such as cluster.nodes without quotes."""
-    return [f"{_key(key, _DOTTED_KEY)} = {inline(value)}" for key, value in keys.items()]
+    lines = []
+    for key, value in keys.items():
+        # TOML does not let a dotted key extend a key that has a value, so quote such a key.
+        extends_a_key = any(key.startswith(f"{other}.") for other in keys)
+        unquoted = _BARE_KEY if extends_a_key else _DOTTED_KEY
+        lines.append(f"{_key(key, unquoted)} = {inline(value)}")
+    return lines
 
 
 def _key(key: str, unquoted: re.Pattern[str] = _BARE_KEY) -> str:

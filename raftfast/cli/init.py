@@ -211,14 +211,18 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
 
 def _scenario_file(base: ScenarioSource, path: str) -> str:
     """Return a scenario file, with the values of the most common keys as comments."""
+    from ..scenarios.scenario import Scenario
+
     scenario = base.load()
     if base.path is not None and not is_preset_name(base.path):
         return scenario._short_toml(path)
     values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    given = dotted_pairs(_scenario_keys(base, path))
-    return file_text([given, [advice, *lines]])
+    keys = _scenario_keys(base, path)
+    # Read the keys as `run` will, because a file may not name code, although -p may.
+    Scenario.from_dict(keys, source="-p", folder=os.path.dirname(path))
+    return file_text([dotted_pairs(keys), [advice, *lines]])
 
 
 def _check_file(base: ScenarioSource, path: str) -> str:

@@ -11,7 +11,7 @@ from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
 from .help import LongCommand, heading
-from .messages import advise_once, print_advice
+from .messages import advise_once
 from .option_types import integer_parser
 from .options import RunOptions, examples, run_options
 from .output import plot_options, show
@@ -62,14 +62,12 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
     The text and table formats give the same output.
     """
     scenario = source.load()
-    if scenario.strategy_note:
-        print_advice(scenario.strategy_note)
     from ..output.reports.trace import TraceReport
-    from ..runs.problems import problem_notes, warn_of_problems
+    from ..runs.problems import gather_caveats, warn_of_problems
     from ..runs.traces.trace import trace
 
     warn_of_problems({"": scenario})
-    advise_once(problem_notes({"": scenario}))
+    advise_once(gather_caveats({"": scenario}).notes)
     if isinstance(trial, int):
         transcript = trace(scenario, trial, run_args.seed)
     else:

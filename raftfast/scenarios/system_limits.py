@@ -92,6 +92,10 @@ def has_heartbeats(preset: str | None) -> bool:
     return preset not in _tables()["without_heartbeats"]
 
 
+def notes_only_outages(preset: str | None) -> bool:
+    return preset in _tables()["notes_only_outages"]
+
+
 def has_movable_max(setting: str) -> bool:
     """Return whether another setting of the real system can raise a setting's declared maximum."""
     return any(limit.replaces == setting and limit.max != math.inf for limit in _all_limits())

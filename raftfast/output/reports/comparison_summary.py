@@ -14,6 +14,7 @@ from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, value_label
 from ...comparisons.variants import KeyLabel
 from ...comparisons.winner import find_tied_sides
+from ...runs.problems import ScenarioCaveats, gather_caveats
 from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
@@ -47,6 +48,13 @@ class ComparisonSummary:
             self.groups.setdefault(group_name(pair.group), []).append(pair)
         # It is easier to choose among many strategies if the fastest comes first.
         self.is_ranking = compared.varied == ("strategy",) and len(compared.pairs) > DETAILED_MAX
+
+    @cached_property
+    def caveats(self) -> ScenarioCaveats:
+        if self.compared._point_caveats is not None:
+            return self.compared._point_caveats
+        sides = {self.label(name): result.scenario for name, result in self.results.items()}
+        return gather_caveats(sides, "outages" if self.compared.prices else "trials")
 
     @cached_property
     def averages(self) -> Pairs:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -11,7 +11,7 @@ import numpy as np
 from ..._util.array_types import Ints
 from ...errors import InputError
 from ...runs.margins import margin_ms
-from ...runs.problems import failures
+from ...runs.problems import Claim, ScenarioCaveats, failures, gather_caveats
 from ...scenarios.problems import Problem, find_problems
 from ..specs.spec import Spec
 from .configurations import ABSENT
@@ -21,10 +21,18 @@ _BATCH = 64
 _SAMPLE_SIZE = 50
 
 
-def sampled_points(points: Sequence[int]) -> list[int]:
+def sampled_points(points: Sequence[int] | Ints) -> list[int]:
     """Return all of a few points, or some evenly spaced points with the first and the last."""
     places = np.linspace(0, len(points) - 1, min(len(points), _SAMPLE_SIZE)).round()
     return [int(points[int(place)]) for place in places]
+
+
+def sweep_caveats(spec: Spec, points: Iterable[int], claim: Claim = "trials") -> ScenarioCaveats:
+    sides = {}
+    for point in sorted(set(points)):
+        with suppress(InputError):  # An invalid point of a large sweep has no results anyway.
+            sides[f"point {point}"] = spec.scenario(point)
+    return gather_caveats(sides, claim, is_sweep=True)
 
 
 class WorstProblem(NamedTuple):

@@ -379,7 +379,8 @@ def test_a_summary_is_about_availability_even_if_no_side_has_an_outage():
 def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     line = "compare logcabin --strategy all --latency-ms 100..250 -n 400"
     text = command(*line.split()).stdout
-    assert "\nescape has the shortest" in text and re.search(r"\nphi-accrual +[\d.]+ +\d", text)
+    assert "the slowest 10 % are fastest with escape." in " ".join(text.split())
+    assert re.search(r"\nphi-accrual +[\d.]+ +\d", text)
 
 
 @pytest.mark.slow

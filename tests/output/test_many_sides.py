@@ -20,7 +20,7 @@ def values(axes):
 
 @pytest.mark.slow
 def test_every_strategy_has_a_row_and_one_without_a_leader_does_not_set_the_scale():
-    compared = raftfast.compare("paper", strategies="all", trials=100)
+    compared = raftfast.compare("paper", strategies="all", trials=100, metrics=["mean", "p99"])
     mean, p99, curves = compared.plot()
     rows = values(mean)
     assert len(rows) == len(compared.sides)

@@ -171,9 +171,10 @@ def draw_in_rows(
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, shade=0.1, **look)
         mark_limits(axes, samples)
+        if metrics[0] in FAILOVERS:
+            axes.set_title("the trials of a newly started cluster")
 
-    curves = None if metrics[0] in FAILOVERS else draw_curves
-    return draw_many_sides(list(results), metrics, title, facts, curves, heading=heading)
+    return draw_many_sides(list(results), metrics, title, facts, draw_curves, heading=heading)
 
 
 def _estimate(compared: Compared, name: str, metric: str) -> Estimate:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from .._util.error_messages import Origin
+from .._util.wording import common_prefix_length
 from ..errors import InputError
 from ..readers.benchmarks import PYTEST
 from ..readers.folders import run_files
@@ -82,7 +83,8 @@ def in_numeric_order(paths: Sequence[str]) -> list[str]:
     original = list(paths)
     if original != sorted(paths) and original != sorted(paths, key=_locale_key):
         return original
-    start = len(os.path.commonprefix(original).rstrip("0123456789"))  # noqa: RUF071
+    prefix = min(paths, default="")[: common_prefix_length(paths)]
+    start = len(prefix.rstrip("0123456789"))
     # A hash such as 3fa9 is not a number.
     are_numbered = all(re.match(r"\d+(?![\da-f])", path[start:]) for path in paths)
     return sorted(paths, key=_numeric_key) if are_numbered else original

@@ -91,6 +91,7 @@ def is_running(process: int) -> bool:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 def test_a_sweep_resumes_after_being_killed_at_random_moments(
     spec, undisturbed, tmp_path, monkeypatch
 ):

@@ -68,3 +68,18 @@ def test_a_removal_at_another_time_does_not_explain_an_election(tmp_path, time):
         return [line.replace("01:53", time) if "removed member" in line else line for line in lines]
 
     assert read(tmp_path, "removed-leader", moved).elections[-1].cause == "unknown"
+
+
+def test_the_removal_of_another_member_does_not_explain_an_election(tmp_path):
+    def of_another(lines):
+        return [line.replace('peer-id":"3e35', 'peer-id":"ffff') for line in lines]
+
+    assert read(tmp_path, "removed-leader", of_another).elections[-1].cause == "unknown"
+
+
+def test_a_removal_that_is_logged_again_keeps_its_time(tmp_path):
+    def repeated(lines):
+        removals = [line for line in lines if "removed member" in line]
+        return lines + [line.replace("01:53", "01:59") for line in removals]
+
+    assert read(tmp_path, "removed-leader", repeated).elections[-1].cause == "restart"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,6 +21,9 @@ from ..scenarios.source import is_preset_name
 from .messages import print_advice
 from .option_types import OUTPUT
 from .scenario_options import ScenarioSource, keys_option
+
+if TYPE_CHECKING:
+    from ..scenarios.scenario import Scenario
 
 _SWEEP = "sweep.toml"
 _CHECK = "raftfast.toml"
@@ -122,8 +126,9 @@ def command(
         text = system.template()
         lines.append(f"  raftfast measure {argument} -n 3")
     elif base:
-        text = _scenario_file(base, path)
-        lines.append(f"  raftfast run {argument}")
+        scenario = base.load()
+        text = _scenario_file(base, scenario, path)
+        lines.append(f"  raftfast run {argument}{_code_option(scenario)}")
     else:
         text = spec.template()
         lines.append(f"  raftfast sweep {argument}")
@@ -209,20 +214,22 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
     return word if out is None else out
 
 
-def _scenario_file(base: ScenarioSource, path: str) -> str:
-    """Return a scenario file, with the values of the most common keys as comments."""
-    from ..scenarios.scenario import Scenario
+def _code_option(scenario: Scenario) -> str:
+    """Return the option that loads a scenario's code, if it has any, because a file never does."""
+    from ..output.reports.descriptions import strategy_argument
 
-    scenario = base.load()
+    return f" --strategy {quoted(strategy_argument(scenario))}" if scenario.timeouts.code else ""
+
+
+def _scenario_file(base: ScenarioSource, scenario: Scenario, path: str) -> str:
+    """Return a scenario file, with the values of the most common keys as comments."""
     if base.path is not None and not is_preset_name(base.path):
         return scenario._short_toml(path)
     values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    keys = _scenario_keys(base, path)
-    # Read the keys as `run` will, because a file may not name code, although -p may.
-    Scenario.from_dict(keys, source="-p", folder=os.path.dirname(path))
-    return file_text([dotted_pairs(keys), [advice, *lines]])
+    given = dotted_pairs(_scenario_keys(base, path))
+    return file_text([given, [advice, *lines]])
 
 
 def _check_file(base: ScenarioSource, path: str) -> str:

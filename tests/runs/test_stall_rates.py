@@ -11,7 +11,7 @@ from raftfast.runs.long_run.expectation import failover_metrics, interval_fields
 from raftfast.runs.long_run.stalls import (
     StallRate,
     scenario_stall_rates,
-    stall_event,
+    stall_events,
     stall_tables,
     steady,
 )
@@ -30,7 +30,7 @@ def test_rates_become_lengths_totals_and_events():
 
 
 def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
-    stall = stall_event((4, 300))
+    (stall,) = stall_events((4, 300))
     assert (stall["every_ms"], stall["for_ms"]) == (216e5, {"uniform": [300, 300]})
     stalls = [stall, {**stall, "do": "isolate"}, {**stall, "do": "disk-stall"}]
     once = {"do": "pause", "who": "leader", "at_ms": 5, "for_ms": 9}

@@ -69,7 +69,10 @@ def _corrections_of_0_13(simulated: Simulated) -> Iterator[str]:
         yield "the restart of a server, which now forgets the state of its timers"
     if simulated.stop.on == "followed" and "crash" in kinds:
         yield 'stop.on = "followed", which no longer waits for a crashed server'
-    forgets_transfer = "transfer" in kinds and simulated.node.persistence == "none"
+    forgets_terms = simulated.node.persistence == "none"
+    if forgets_terms and (simulated.cluster.terms or simulated.protocol.priority == "escape"):
+        yield "the number of split terms, which could be too low if servers forget their terms"
+    forgets_transfer = forgets_terms and "transfer" in kinds
     if has_repeated_transfer or kinds.count("transfer") > 1 or forgets_transfer:
         yield "the end of a leadership transfer, which no longer affects a later leadership"
 

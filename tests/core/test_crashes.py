@@ -73,3 +73,9 @@ def test_the_timeout_of_a_transfer_does_not_end_the_transfer_of_a_later_term():
     keys = {"nodes": 3, "kind": "steady", "cluster.leader": 0, "latency": 1, "duration": 500}
     result = run_corrected(None, [crash(2, 0), *transfers], **keys)
     assert set(result["longest_outage_ms"]) == {150}
+
+
+def test_a_forgotten_term_is_counted_once():
+    keys = {"nodes": 1, "cluster.terms": [3], "persistence": "none", "stop.on": "duration"}
+    result = run_corrected(None, [crash(0, 500, for_ms=1)], duration=1000, **keys)
+    assert set(result["split_terms"]) == {0}

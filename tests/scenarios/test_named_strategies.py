@@ -263,3 +263,10 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             elif cell != "-":
                 assert cell.lstrip("*~") == metrics.value(metric, of_run(*summaries[name], metric))
             assert cell[0] not in "*~" or results[name].censored < 40
+
+
+def test_phi_accrual_outlasts_a_long_backlog_of_heartbeats():
+    pause = {"do": "pause", "who": "follower", "at_ms": 0, "for_ms": 20_000}
+    keys = {"kind": "steady", "duration": 21_000, "scenario.event": [pause]}
+    scenario = Scenario.of("etcd", strategy="phi-accrual", **keys)
+    assert raftfast.run(scenario, 2)["leader_changes"].max() == 0

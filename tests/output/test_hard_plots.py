@@ -118,6 +118,7 @@ KINDS = {
     "line or map": "sweep -L {values} {panels} -n 5",
     "rows": "sweep -L {ranges} {panels} -n 5",
     "heat map": f"sweep -L {{values}} {LATENCIES} {{panels}} -n 5 --x election.low --y latency",
+    "lines": f"sweep -L {{values}} {LATENCIES} -n 5 --x election.low",
     "tall map": f"sweep -L {{values}} {LATENCIES} {{panels}} -n 5 --y election.low --x latency",
     "map of ranges": "sweep -L {ranges} -L loss=0,0.01 {panels} -n 5 --x latency --y loss",
     "configurations": "top r.db --where mean<1s {constraints}",
@@ -176,7 +177,7 @@ def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path
     figures = []
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     lows = ",".join(str(low) for low in [60, *range(400, 399 + count)])
-    line = f"sweep -L election.low={lows} -L latency=1,2 -n 20 -j 1 --x election.low --plot p.svg"
+    line = f"sweep -L election.low={lows} -L latency=1,2 -n 20 -j 1 --y latency --plot p.svg"
     raftfast(*line.split(), cwd=tmp_path)
     axes = figures[0].axes[0]
     crosses = sum(len(line.get_xdata()) for line in axes.lines if line.get_marker() == "x")

@@ -132,6 +132,7 @@ def command(
     else:
         text = spec.template()
         lines.append(f"  raftfast sweep {argument}")
+        lines.append("This file is a sweep. For CI, run init with --check or --workflow.")
     with whole_file(path) as file:
         file.write(text.encode())
     formats.say([Lines(lines, indent=0)])

@@ -58,7 +58,7 @@ def usage_error_line(error: click.UsageError, argv: Sequence[str]) -> str:
     """Return the message for a usage error, in the form "command: option: problem; hint"."""
     # Click sets no context if an option lacks its value.
     command = error.ctx.command_path if error.ctx else " ".join([_NAME, *argv[:1]])
-    problem = " ".join(_problem(error).split())
+    problem = " ".join(_problem(error, argv).split())
     message = f"{command}: {problem}"
     if not problem.endswith("?"):
         message += f"; see {command} --help"
@@ -85,9 +85,9 @@ def unicode_dash_error(argv: Sequence[str]) -> str | None:
     return None
 
 
-def _problem(error: click.UsageError) -> str:
+def _problem(error: click.UsageError, argv: Sequence[str]) -> str:
     if isinstance(error, click.NoSuchOption):
-        return f"{error.option_name}: unknown option{_suggestion(error)}"
+        return f"{error.option_name}: unknown option{_suggestion(error, argv)}"
     if isinstance(error, click.MissingParameter) and error.param is not None:
         return f"{_display_name(error.param)}: missing"
     if isinstance(error, click.BadParameter) and (error.param or error.param_hint):
@@ -114,7 +114,7 @@ def _display_name(param: click.Parameter) -> str:
     return (param.metavar or param.human_readable_name).strip("[]. ")
 
 
-def _suggestion(error: click.NoSuchOption) -> str:
+def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
     """Suggest the scenario key or the option that the user probably meant by an unknown option."""
     params = error.ctx.command.params if error.ctx else []
     options = [param for param in params if isinstance(param, click.Option)]
@@ -123,8 +123,9 @@ def _suggestion(error: click.NoSuchOption) -> str:
     command = error.ctx.command.name if error.ctx else None
     if remedy := _OPTION_HINTS.get((command or "", typed)):
         return f"; {remedy}"
-    if "-p" in option_names and (key := _matching_key(error.option_name)):
-        return f"; did you mean -p {key}=VALUE?"
+    takes_keys = "-p" in option_names and command != "measure"  # Its -p changes a system file.
+    if takes_keys and (override := _matching_override(error.option_name, argv)):
+        return f"; did you mean -p {override}?"
     names = [name[2:] for name in option_names if name.startswith("--")]
     if near := closest_match(error.option_name.lstrip("-"), names):
         return f"; did you mean --{near}?"
@@ -135,14 +136,19 @@ def _suggestion(error: click.NoSuchOption) -> str:
     return f"; the options are {listed}" if options else ""
 
 
-def _matching_key(option: str) -> str | None:
-    """Return the setting or the scenario key that an option's name abbreviates."""
+def _matching_override(option: str, argv: Sequence[str]) -> str | None:
+    """Return KEY=VALUE for the setting or the scenario key that an option's name abbreviates."""
+    from ..scenarios import preset
     from ..scenarios.schema import KEYS
-    from ..scenarios.settings import known
+    from ..scenarios.settings import known, without_preset
     from ..scenarios.short_keys import resolve_key
 
     name = option.lstrip("-")
     if name in known():
-        return name
+        words = {preset.full_name(word.removeprefix("--preset=")) for word in argv}
+        presets = words.intersection(preset.names())
+        is_declared = presets and presets.issubset(known()[name])
+        return f"{name}=VALUE" if is_declared else without_preset(name)
     short_key = "lease" if name == "clients" else name.replace("-", "_")
-    return resolve_key(short_key, KEYS)
+    key = resolve_key(short_key, KEYS)
+    return f"{key}=VALUE" if key else None

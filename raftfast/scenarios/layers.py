@@ -220,6 +220,8 @@ def _is_close_to_a_key(name: str) -> bool:
     """Return whether a name before the first table is probably a misplaced or mistyped key."""
     from difflib import get_close_matches
 
+    if settings.is_mistyped(name, settings.known()):
+        return False
     known_names = [key.rpartition(".")[2] for key in KEYS]
     known_names += [*_TOP_NAMES, *_MISPLACED, *_DELAYS]
     return any(
@@ -298,9 +300,8 @@ def _unknown_key_message(table: str, name: str, value: object) -> str:
     if isinstance(value, Mapping):
         return _unknown_table_message(name)
     is_number = type(value) in (int, float)
-    if advice := _misplaced_key_message(name) or _mistyped_key_message(
-        name, _top_level_suggestions(is_number)
-    ):
+    suggestions = _top_level_suggestions(value)
+    if advice := _misplaced_key_message(name) or _mistyped_key_message(name, suggestions):
         return advice
     problem = _UNKNOWN
     if is_number and name.isidentifier():
@@ -337,16 +338,26 @@ def _keys_in(table: str) -> dict[str, str]:
     return {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
 
 
-def _top_level_suggestions(is_number: bool) -> dict[str, str]:
+def _top_level_suggestions(value: object) -> dict[str, str]:
     """Map the names that a user may try outside any table to the suggestion for each."""
     suggestions = {key.rpartition(".")[2]: key for key in KEYS}
-    suggestions |= {setting: setting for setting in settings.known()}
+    # If there is a preset, `listing_preset_settings` suggests its settings instead.
+    suggestions |= {setting: settings.without_preset(setting) for setting in settings.known()}
     suggestions |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
     suggestions |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
+    if is_range(value):
+        suggestions["timeout"] = "election"
     suggestions |= _keys_in("")
-    if not is_number:
+    if type(value) not in (int, float):
         suggestions |= dict.fromkeys(("preset", "system"), "preset")
     return suggestions
+
+
+def is_range(value: object) -> bool:
+    """Return whether a value is written like 150..300 or [150, 300]."""
+    if isinstance(value, str):
+        return ".." in value or value.startswith("[")
+    return isinstance(value, list | tuple)
 
 
 def nested(values: Mapping[str, object]) -> dict[str, Any]:

@@ -11,11 +11,12 @@ examples = re.findall(r"^(?:\$ )?(raftfast .*)$", blocks, re.M)
 examples += re.findall(r"`(raftfast [^`\n]*--[^`\n]*)`", text)
 
 with tempfile.TemporaryDirectory() as folder:
+    for name, body in re.findall(r"Save this as `(\S+)`:\n\n```toml\n(.*?)```", text, re.S):
+        Path(folder, name).write_text(body, encoding="utf-8")
     for example in examples:
-        if "binary=./old,./new" not in example:  # The README says that it needs two builds.
-            print("$", example, flush=True)
-            status = subprocess.call(example, shell=True, cwd=folder, stdout=subprocess.DEVNULL)
-            assert status == (3 if "--against" in example else 0)  # The check shows a regression.
+        print("$", example, flush=True)
+        status = subprocess.call(example, shell=True, cwd=folder, stdout=subprocess.DEVNULL)
+        assert status == (3 if "--against" in example else 0)  # The check shows a regression.
     for code in re.findall(r"^```python\n(.*?)^```", text, re.M | re.S):
         subprocess.run(["python", "-c", code], check=True, cwd=folder, stdout=subprocess.DEVNULL)
     for plot in re.findall(r"--plot (\S+)", text):

@@ -18,6 +18,7 @@ def depends_on_past(scenario: Simulated) -> bool:
         return False
     timeouts = scenario.timeouts
     remembers = timeouts.detector == "dynatune" or is_code(timeouts.strategy)
+    remembers |= timeouts.timer == "boot"  # Only servers with short timeouts lead and draw again.
     prefers_servers = bool(timeouts.server) or scenario.protocol.priority != "none"
     if timeouts.formula:
         from .formulas import HISTORY, PER_SERVER_INPUTS, names_in

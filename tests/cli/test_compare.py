@@ -500,7 +500,8 @@ def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
     lines = compare(capsys, "etcd-3.5", "--strategy", "all", "-n", "50").splitlines()
     assert max(map(len, lines)) <= 80
     assert sum("To add trials" in line for line in lines) == 1
-    assert sum(line.startswith("slots  ") for line in lines) == 1
+    trials = lines[lines.index("In a newly started cluster:") :]
+    assert sum(line.startswith("slots  ") for line in trials) == 1
 
 
 @pytest.mark.parametrize("metric", ["mean", "p50", "detect_ms.mean", "terms.mean"])

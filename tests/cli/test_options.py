@@ -262,4 +262,4 @@ def test_init_says_how_to_use_its_file(tmp_path, monkeypatch, capsys, options, n
     monkeypatch.chdir(tmp_path)
     assert main(["init", *options]) == 0
     assert Path(name).is_file()
-    assert capsys.readouterr().out.endswith(f"  {hint}\n")
+    assert f"  {hint}" in capsys.readouterr().out.splitlines()

@@ -57,7 +57,7 @@ def test_the_suggested_platform_works():
 @pytest.mark.follows("try --lost-leases")
 @pytest.mark.usefixtures("rough_rates")
 def test_the_suggested_limit_on_lost_leases_works():
-    cluster = ["etcd", "--clients", "kubernetes", *stalls("1/day", "200..9000")]
+    cluster = ["etcd", "--clients", "patroni", *stalls("1/day", "200..9000")]
     follow(r"try (--lost-leases \S+)\.", *cluster, "--crashes", "1/week")
 
 

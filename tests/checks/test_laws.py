@@ -225,7 +225,7 @@ def assert_agree(reported, metrics, allowed):
             assert_within(value, low, high)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @each_seed
 def test_simulated_trials_have_the_same_values_in_every_command(rng, seed):
     keys = limited(draw_keys(rng, seed), pick(rng, 171, 230, 400, 4000))

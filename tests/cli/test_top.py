@@ -216,6 +216,7 @@ def test_conditions_also_filter_plots_and_importance(swept: str, tmp_path: Path)
     )
 
 
+@pytest.mark.slow
 def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
     assert lines[0].startswith("The key election_ms has the largest effect on election_ms.mean.")

@@ -19,7 +19,7 @@ def test_a_noisy_reference_does_not_hide_the_winner():
         assert "best has the shortest election time" in str(compared)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["strategies", "histograms", "samples"])
 def test_every_order_gives_the_same_marks(kind):
     formulas = ["noisy=150+9000*u", "best=150+150*u", "worse=180+150*u", "close=150.1+150*u"]

@@ -191,7 +191,7 @@ def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, name, moment):
         assert len(rows) == (json.loads(printed)["trials"] if printed else 0)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [[], ["--threshold", "censored <= 0"], ["--threshold=max<=1h"]])
 def test_a_certain_breach_stops_the_measurement_early(tmp_path, monkeypatch, limit):
     def trial(injector, _seed):

@@ -44,6 +44,7 @@ def test_a_link_has_its_latency_and_can_be_cut_alone():
         network.connect(1, server.getsockname(), PATIENCE_S).close()
 
 
+@pytest.mark.slow
 def test_loss_applies_only_between_servers_and_no_route_leads_out():
     with closing(network_or_skip(2, None, 1.0)) as network, listening(network, 2) as server:
         network.connect(2, server.getsockname(), PATIENCE_S).close()
@@ -54,6 +55,7 @@ def test_loss_applies_only_between_servers_and_no_route_leads_out():
         assert all("127." in line.partition(" dev ")[0] for line in routes.splitlines())
 
 
+@pytest.mark.slow
 def test_the_links_of_one_server_can_be_slowed():
     with closing(network_or_skip(3)) as network, listening(network, 2) as server:
         network.slow(1, 1e6)

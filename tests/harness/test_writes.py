@@ -66,6 +66,7 @@ def test_a_write_that_needs_no_leader_gets_a_caveat(tmp_path):
     assert "before there was a new leader" in " ".join(str(measured).split())
 
 
+@pytest.mark.slow
 def test_attempts_overlap_up_to_a_limit_and_spare_servers_that_are_down():
     running, sizes, is_done = [], [], threading.Event()
 

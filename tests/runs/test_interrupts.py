@@ -28,6 +28,7 @@ def test_trials_are_kept_only_if_the_workers_were_awaited(monkeypatch, is_repeat
     assert isinstance(caught.value, raftfast.RunInterrupted) != is_repeated
 
 
+@pytest.mark.slow
 def test_threads_have_ended_when_ctrl_c_reaches_the_caller():
     polled, stopped, ended = threading.Event(), threading.Event(), threading.Event()
 

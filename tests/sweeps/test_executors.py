@@ -36,6 +36,7 @@ def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
         workers.close()
 
 
+@pytest.mark.slow
 @pytest.mark.posix("SIGSTOP")
 def test_a_suspended_worker_is_not_waited_for():
     workers = executors.make("processes", Spec.from_dict(SPEC), 1)

@@ -38,7 +38,7 @@ def exported(path, folder):
     return command("export", path, "--format", "csv", cwd=folder).stdout
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("parts", [["1.db", "2.db"], ["2.db", "whole.db", "1.db"]])
 def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
     counts = []

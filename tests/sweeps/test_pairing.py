@@ -50,6 +50,7 @@ def test_samples_narrow_all_effects_without_a_replay(points, monkeypatch):
     assert effects[1] == latency and 1.04 < latency.relative.ci95[0] < 1.09
 
 
+@pytest.mark.slow
 def test_a_larger_grid_with_gaps_is_paired_on_some_of_its_lines():
     axes = {**TIMEOUTS, "nodes": [3, 5, 7], "latency": [1, 25, 50]}
     with swept(axes, tables={"exclude": [{"nodes": 7, "latency": 25}]}) as points:

@@ -142,6 +142,7 @@ def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
     assert "because no finished point has nodes=4" in words(grid.recommend(where="nodes=4"))
 
 
+@pytest.mark.slow
 def test_an_edge_is_an_end_of_the_whole_sweep(grid):
     assert grid.recommend("mean").edges == {TIMEOUT: "smallest"}
     assert grid.recommend("mean", where="election.low>100").edges == {}

@@ -90,7 +90,7 @@ def test_top_stores_the_checks_of_a_merged_file(tasks, swept, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["a.db"]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["checksum", "type", "syntax", "fields", "release", "sweep"])
 def test_unusable_checks_are_run_again(tasks, swept, path, damage):
     ((text,),) = execute(path, "SELECT value FROM meta WHERE key = ?", (KEY,))

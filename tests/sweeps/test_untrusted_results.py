@@ -144,7 +144,7 @@ def test_a_table_with_duplicate_page_references_is_reported_as_damaged(
         assert result.failures
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edit",
     [

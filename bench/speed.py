@@ -138,7 +138,7 @@ def headline(seconds: Mapping[str, float]) -> str:
         "configurations, 10,000 crashes each |\n"
         f"| Speed against other simulators | {rounded(seconds[IN_C] / first)} times as fast as "
         f"hand-tuned C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
-        "| Speed without a C compiler | Same results, "
+        "| Speed without a C compiler | Same trials, "
         f"{rounded(seconds[INTERPRETED] / first)} times slower "
         f"({rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times for etcd under a fault) |\n"
     )

@@ -175,6 +175,7 @@ def test_a_stored_spec_cannot_read_other_files(file: Path, edit: Callable[[Any],
         assert "lacks its contents" in ended.stderr
 
 
+@pytest.mark.slow
 def test_control_characters_do_not_reach_the_terminal(file: Path) -> None:
     with closing(sqlite3.connect(file)) as db, db:
         db.execute("INSERT INTO failure VALUES (1, ?)", [ESCAPES])

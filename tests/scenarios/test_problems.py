@@ -15,7 +15,7 @@ from raftfast.tuning.choices import Choices
 
 from ..support.command import raftfast as run_command
 
-UNADVISED, NEEDS, REFUSED, FAILS = Severity
+_, UNADVISED, NEEDS, REFUSED, FAILS = Severity
 NO_LEADER = "so no leader would last"
 
 

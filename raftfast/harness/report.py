@@ -147,7 +147,7 @@ class FailoversReport(Report):
         sections = self._stalls() if self.are_stalls else self._times(width)
         notes = list(caveats(self.measured))
         return Document(
-            [[Strong(self._headline())], *sections, notes, self.repeat()], [self._about()]
+            [[Strong(self._headline())], *sections, notes, self.repeat(width)], [self._about()]
         )
 
     def json(self) -> object:

@@ -115,7 +115,8 @@ def test_the_table_says_who_is_best_and_by_how_much(here, capsys):
     assert all(len(line) <= 80 for line in lines)
     (mean,) = (line for line in lines if line.startswith("election_ms.mean"))
     assert mean.endswith("% slower")
-    again = out.partition("To repeat:\n")[2].replace("\\\n", "").split()
+    markdown = compare(capsys, "before.toml", "after.toml", "-n", "2000", "--format", "md")
+    again = markdown.partition("To repeat:\n")[2].replace("\\\n", "").split()
     assert again[:2] == ["raftfast", "compare"]
     assert compare(capsys, *again[2:]) == out
 
@@ -222,7 +223,7 @@ def test_until_decided_adds_trials(here, capsys):
     assert found["looks"]["done"] > 1
     assert found["trials"] == 300 * 2 ** (found["looks"]["done"] - 1)
     assert found["comparisons"][0]["verdict"] == "higher"
-    out = compare(capsys, *words, "--until", "decided", "--max-trials", "1e5")
+    out = compare(capsys, *words, "--until", "decided", "--max-trials", "1e5", "--format", "md")
     assert "-n 300 -s 5" in out
 
 
@@ -316,7 +317,7 @@ def test_two_files_of_measured_elections_can_be_compared(two_files, capsys):
     assert "At p99" not in words
     assert "█" in out
     assert all(len(line) <= 80 for line in out.splitlines())
-    assert compare(capsys, "--measured", *two_files).partition("To repeat")[0] in out
+    assert compare(capsys, "--measured", *two_files) in out
     found = document(capsys, *two_files)
     assert found["reference"] == {"file": "before.csv", "elections": 300, "without_leader": 0}
     (other,) = found["others"]

@@ -121,14 +121,13 @@ TABLES = {
 def test_the_table_fits_80_columns_without_escapes(arguments: tuple[str, ...]) -> None:
     done = raftfast("run", "-n", "500", "-q", *arguments)
     assert (done.returncode, done.stderr) == (0, "")
-    table, _, command = done.stdout.partition("To repeat:\n")
-    assert command
+    assert "To repeat" not in done.stdout
     assert "\x1b" not in done.stdout
-    lines = table.splitlines()
+    lines = done.stdout.splitlines()
     assert max(map(len, lines)) <= 80
     assert all(line == line.rstrip() for line in lines)
-    assert "nan" not in table
-    assert "None" not in table
+    assert "nan" not in done.stdout
+    assert "None" not in done.stdout
 
 
 def test_the_table_has_the_values_of_the_json() -> None:
@@ -180,7 +179,8 @@ def test_the_printed_command_repeats_the_run(tmp_path: Path) -> None:
         "name = 'from a file'\nseed = 77\ntrials = 321\n[cluster]\nnodes = 3\n", "utf-8"
     )
     latency = "network.latency_ms={ lognormal = [2, 0.5] }"
-    out = raftfast("run", path.name, "-p", latency, "-p", "network.loss=0.1", cwd=tmp_path).stdout
+    options = "-p", latency, "-p", "network.loss=0.1", "--format", "md"
+    out = raftfast("run", path.name, *options, cwd=tmp_path).stdout
     command = out.partition("To repeat:\n")[2].replace("\\\n", "")
     words = shlex.split(command)
     assert words[-4:] == ["-n", "321", "-s", "77"]

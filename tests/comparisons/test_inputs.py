@@ -50,7 +50,7 @@ def test_python_and_the_command_describe_measured_times_identically(capsys, word
     flags = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
     assert main(["compare", *words.split(), *flags]) == 0
     compared = pickle.loads(pickle.dumps(compare(*words.split(), **options)))
-    printed = capsys.readouterr().out.partition("\n\nTo repeat")[0]
+    printed = capsys.readouterr().out.removesuffix("\n")
     hint = "\nFor the details of one benchmark, add --column NAME."  # Python shows no hints.
     assert str(compared) == printed.removesuffix(hint)
     assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)

@@ -38,7 +38,7 @@ class Named(Report):
                 [Strong(f"{NAME} is best."), NAME],
                 [Heading(NAME), Table([NAME, CodeText("election_ms.p99")], rows), Aside(NAME)],
                 [Chart("times", [0.0, 1.0, 2.0], [[1, 3]]), Lines([NAME], "sh"), Lines([NAME])],
-                self.repeat(),
+                self.repeat(width),
             ],
             [NAME, "2 trials"],
         )
@@ -54,7 +54,7 @@ def test_every_output_format_has_its_own_module() -> None:
 def test_names_cannot_inject_terminal_control_sequences(write: Callable[[Report], str]) -> None:
     text = write(Named())
     assert "\x1b" not in text
-    assert "my file" in text.replace("&#x27;", "'")
+    assert ("my file" in text) == (write is not table.text)  # A terminal shows no command.
 
 
 def test_markdown_shows_names_as_text() -> None:

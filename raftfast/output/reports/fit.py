@@ -137,7 +137,7 @@ class FitReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections = [section for fit in self.fits for section in _sections(fit, width)]
-        return Document([*sections, self.repeat()])
+        return Document([*sections, self.repeat(width)])
 
     def json(self) -> object:
         read = {reading.file: [reading.json()] for reading in readings()}
@@ -185,7 +185,7 @@ class ChangesReport(FitReport):
                 f"fractions {verb} clearly."
             )
             sections.append([finding])
-        return Document([*sections, self.repeat()])
+        return Document([*sections, self.repeat(width)])
 
     def json(self) -> object:
         header, rows = self.csv()

@@ -35,7 +35,7 @@ class ImportanceReport(Report):
     notes: Sequence[str] = ()
 
     def document(self, width: int | None = None) -> Document:
-        last = self.unfinished if width else self.repeat()
+        last = self.unfinished if width else self.repeat(width)
         return Document([*sections(self.ranking), self.notes, last])
 
     def json(self) -> object:

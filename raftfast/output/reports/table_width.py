@@ -30,7 +30,6 @@ class TableLayout:
         headings: The upper and the lower line of each heading.
         cells: The cells of each column.
         sizes: The width of each column. Only a name or a sentence can exceed it.
-        dropped: The columns that are left out.
         parts: The columns of each part of the table.
     """
 
@@ -44,7 +43,6 @@ class TableLayout:
         self.headings = [_heading_lines(heading) for heading in self._header]
         self.sizes = [self._size(k, self.headings[k]) for k in range(count)]
         self._kept = list(range(count))
-        self.dropped: list[int] = []
 
         self._drop_spare_columns()
         self._wrap_headings()
@@ -69,7 +67,6 @@ class TableLayout:
         for column in self._table.spare:
             if column in self._kept and not self._fits(self._kept):
                 self._kept.remove(column)
-                self.dropped.append(column)
 
     def _wrap_headings(self) -> None:
         if self._fits(self._kept):

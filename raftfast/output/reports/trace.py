@@ -36,7 +36,7 @@ class TraceReport(Report):
             rows = [[f"{event.at_ms:.6f}", event.place(), event.words()] for event in trace.events]
             table = Table(["ms", "server", "event"], rows, (1, 2))
         finding = Strong(timeline(trace).finding)
-        return Document([[finding], [table] if rows else [], self.repeat()], [trace.heading])
+        return Document([[finding], [table] if rows else [], self.repeat(width)], [trace.heading])
 
     def json(self) -> object:
         terms = {"summary": [term.to_dict() for term in self.transcript.summary()]}

@@ -28,7 +28,7 @@ _LIMITS = re.compile(r"a (?:whole )?number (?:from|between) (\S+)(?: \(.*?\))? (
 _CHOICE = re.compile(r'"[^"]+"')
 _EXAMPLE = re.compile(r"such as (.+?)(?:, from| or |$)")
 _USUAL = "1e9 milliseconds"
-_MARKUP = re.compile(r"\[([^]`]+)\]\([^)]+\)|`")
+_LINK = re.compile(r"\[([^][]+)\]\([^)]+\)")
 _WIDTH, _COLUMN = 100, 29
 _LEFT_OUT = ("stop.limit_ms",)
 """Keys whose default depends on other keys, so that stating it would change the scenario."""
@@ -97,7 +97,7 @@ def _table(table: str) -> list[str]:
             value = found[1] if found else "..."
         if name == "name":
             value = '"default"'
-        effect = _MARKUP.sub(r"\1", entry.effect)
+        effect = _LINK.sub(r"\1", entry.effect).replace("`", "")
         line = f"{'' if is_set else '# '}{name} = {value}"
         for comment in wrap(effect, _WIDTH - _COLUMN - 2, break_on_hyphens=False):
             lines.append(f"{line:{_COLUMN - 1}} # {comment}")

@@ -172,7 +172,11 @@ def shutdowns(
 def overlapping_downtimes(
     downs: Iterable[Downtime], observed: int, size: int, timeout_ms: float
 ) -> Iterator[Shutdown]:
-    """Yield the periods in which a majority, or each of the `observed` members, was down."""
+    """Yield the periods in which a majority, or each of the `observed` members, was down.
+
+    Without a logged error, a period counts only if it is as long as an outage. If the logs cover
+    only a minority, it must also be too long for a rolling restart.
+    """
     needed = min(observed, size // 2 + 1)
     is_minority = needed <= size // 2
     shortest_s = _REBOOT_S if is_minority else shortest_outage_s(timeout_ms)

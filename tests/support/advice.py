@@ -34,6 +34,7 @@ NOT_FOLLOWED = {
         "--failed-if overrules",
         "did not always run with --samples",
         "(--crashes: {})",
+        "--stall-ms has no effect",
     ],
     "is part of --help": ["(see `raftfast run --help`)", "a name from `", "To vary it, use"],
     "is the installation, with which .ci/run begins": ["pip install -e ."],

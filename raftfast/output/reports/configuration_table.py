@@ -98,7 +98,9 @@ def _key_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]
     for key in names.choices:
         cells = column_cells([values[key] for values in configurations], key=key)
         columns.append((short_name(key), cells))
-    return columns + [_constraint_column(names, limit, rows) for limit in recommendation.limits]
+    return columns + [
+        _constraint_column(names, limit, rows) for limit in recommendation.stated_limits
+    ]
 
 
 def _condition_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]:

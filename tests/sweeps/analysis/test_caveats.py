@@ -95,8 +95,19 @@ def test_the_trials_grow_with_the_square_of_the_narrowing(column, narrowing, tri
 )
 def test_the_hardest_caveat_decides_the_trials(tie_narrowing, columns, trials):
     found = recommended(PAIR, limits=[limit([[9], [9]], bound=10, half=2, column="terms.mean")])
-    found = replace(found, decision=replace(found.decision, tie_narrowing=tie_narrowing))
+    decision = replace(found.decision, tie_narrowing=tie_narrowing, possible_gain=1)
+    found = replace(found, decision=decision)
     assert (len(found.unsettled), found.trials_to_settle) == (columns, trials)
+
+
+@pytest.mark.parametrize(
+    ("by", "gain", "trials"),
+    [("election_ms.p99", 0.049, None), ("election_ms.p99", 0.051, 800), ("terms.mean", 0.01, 800)],
+)
+def test_ties_get_more_trials_only_if_they_may_be_clearly_faster(by, gain, trials):
+    found = recommended(PAIR)
+    decision = replace(found.decision, tie_narrowing=2, possible_gain=-math.log1p(-gain))
+    assert replace(found, by=by, decision=decision).trials_to_settle == trials
 
 
 def test_rows_claim_only_what_was_checked_and_measured():
@@ -170,7 +181,8 @@ def test_an_open_interval_does_not_tie_a_far_slower_configuration(low_ms, slowes
 def test_among_many_ties_only_the_best_are_swept_again(ties, trials, tables, advised):
     timeouts = list(range(1000, 15_000, 100))
     found = recommended(spec_of({TIMEOUT: timeouts}, **tables))
-    decision = replace(found.decision, tied=list(range(1, ties + 1)), tie_narrowing=math.inf)
+    tied = list(range(1, ties + 1))
+    decision = replace(found.decision, tied=tied, tie_narrowing=math.inf, possible_gain=math.inf)
     advice, lines = tied_sweep(replace(found, decision=decision, trials=trials), [])
     assert ("only the best 32" in advice) == (ties >= 32)
     assert str(timeouts[:32]) in str(lines)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import between, counted, decimals, joined, number, signed
 from ...comparisons.metrics import is_rate
+from ...scenarios.named_strategies import without_formula
 from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
@@ -51,8 +52,8 @@ def _csv_row(effect: Effect) -> list[Any]:
         " ".join(effect.keys),
         effect.difference,
         *effect.ci95,
-        _values(effect.best),
-        _values(effect.worst),
+        _full_values(effect.best),
+        _full_values(effect.worst),
         effect.problem,
         *_ratio_cells(effect.relative),
         as_text(effect.negligible),
@@ -235,6 +236,10 @@ def _names(values: Mapping[str, Any]) -> str:
 
 
 def _values(values: Mapping[str, Any]) -> str:
+    return "/".join(without_formula(key, as_typed(key, value)) for key, value in values.items())
+
+
+def _full_values(values: Mapping[str, Any]) -> str:
     """Return values as they are written in an option, without spaces."""
     return "/".join(as_typed(key, value) for key, value in values.items())
 

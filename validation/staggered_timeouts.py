@@ -67,7 +67,7 @@ def elects_under_fault(path: Path) -> bool:
 
 def successive_failovers_ms(scenario: raftfast.Scenario) -> np.ndarray:
     """Crash one simulated cluster again and again, because slots determine who leads next."""
-    cluster = Player(scenario.replace(node={"persistence": "durable"}), has_writes=False)
+    cluster = Player(scenario.replace(node={"persistence": "durable"}))
     rows, played = cluster.play(scenario.seed, 0, episodes(FAULT_CRASH, np.zeros(2000)))
     return rows[:played, EPISODE_FAILOVER] / 1e6
 

@@ -48,13 +48,15 @@ def slots(low_ms: float, high_ms: float, server: int, u: float, nodes: int) -> f
 
 
 def trials(size: int, tables: Tables, rounds: int = 1, **options: str) -> Workload:
-    """`raftfast.run` on one worker. The tables may have "under", and a strategy's "code"."""
+    """`raftfast.run` on one worker. The tables may have "under", and a strategy's "code".
+
+    The options are `engine` and environment variables.
+    """
     return Workload("trial", size, prepare=partial(_trials, tables, **options), rounds=rounds)
 
 
-def _trials(tables: Tables, engine: str = "compiled", vectors: str = "") -> Run:
-    if vectors:
-        os.environ["RAFTFAST_VECTORS"] = vectors
+def _trials(tables: Tables, engine: str = "compiled", **environment: str) -> Run:
+    os.environ.update(environment)
     keys = dict(tables)
     fault, code = keys.pop("under", None), keys.pop("code", None)
     scenario = raftfast.Scenario.from_dict(keys)

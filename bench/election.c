@@ -1,5 +1,5 @@
-/* Raft's leader election as a short C program, for comparison by speed.py. Five servers start, and
- * a trial ends when one of them is elected.
+/* Raft's leader election as a scalar event loop in C, for comparison by speed.py. Five servers
+ * start, and a trial ends when one of them is elected.
  *
  *     cc -O3 election.c -o election && ./election 1000000
  *

@@ -38,10 +38,11 @@ HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
+EVERY_EVENT = "the same, state machine without lanes"
 FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
 
 SUBJECTS = {
-    "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|interpreted)"
+    "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|state|interpreted)"
     r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points",
     "vector paths": "the same",
     "strategies": "strategy|split votes",
@@ -65,10 +66,11 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     first, *others = full_sizes(presets).items()
     alike = {
         **{
-            f"the same, vector path {path}": trials(10**6, {}, vectors=path)
+            f"the same, vector path {path}": trials(10**6, {}, RAFTFAST_VECTORS=path)
             for path in engine.vector_paths()[1:]
         },
         COMMAND: command("run -n 1e7 -q --jobs=1")._replace(size=10**7),
+        EVERY_EVENT: trials(10**6, {}, RAFTFAST_EVERY_EVENT="1"),
         IN_C: model(10**6, folder / "election"),
         IN_SIMPY: model(1000, sys.executable, BENCH / "election.py"),
         INTERPRETED: trials(20_000, {}, engine="python"),
@@ -137,7 +139,9 @@ def headline(seconds: Mapping[str, float]) -> str:
         f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 etcd "
         "configurations, 10,000 crashes each |\n"
         f"| Speed against other simulators | {rounded(seconds[IN_C] / first)} times as fast as "
-        f"hand-tuned C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
+        f"a scalar event loop in C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
+        "| Speed of the state machine alone, without vector shortcuts | "
+        f"{rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as slow as that C program |\n"
         "| Speed without a C compiler | Same trials, "
         f"{rounded(seconds[INTERPRETED] / first)} times slower "
         f"({rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times for etcd under a fault) |\n"

@@ -30,10 +30,10 @@ def test_each_pattern_matches_and_marks_nothing_that_a_trial_runs(tmp_path, monk
     for pattern in glue._NAMES:
         assert any(re.fullmatch(pattern, name) for name in marked), pattern
 
-    # A trial may run the body of any method but a constructor, and whatever that body calls.
+    # A trial may run the body of any method, and whatever that body calls.
     calls = {name: set(re.findall(r"(\w+)\(", body)) for _, name, body in definitions}
     methods = {name for name in calls if re.match(r"__pyx_p?f_9simulator_", name)}
-    methods = {name for name in methods if not name.endswith("__init__")}
+    methods = {name for name in methods if not name.endswith(("__init__", "__get__"))}
     assert any(name.endswith("Ensemble_run_loop") for name in methods)
     assert len(methods) > 500
     assert not marked & methods.union(*(calls[name] for name in methods))

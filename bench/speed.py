@@ -2,9 +2,9 @@
 
     pip install simpy && python bench/speed.py --save
 
-prints a table, and writes it into docs/background/performance.md, with its plot. It also updates
-the README's speeds. All programs take turns, as the speed of a machine drifts; the table has the
-medians. It needs a C compiler.
+prints a table. It writes the overview into docs/background/performance.md, with its plot, and the
+other rows into bench/RESULTS.md. It also updates the README's speeds. All programs take turns, as
+the speed of a machine drifts; the table has the medians. It needs a C compiler.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from raftfast.output.plots.style import COLOURS, new_figure, style, write
 from raftfast.scenarios import preset
 
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
+RESULTS = BENCH / "RESULTS.md"
 README = BENCH.parent / "README.md"
 PLOT = DOCUMENT.parents[1] / "images" / "speed.svg"
 HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
@@ -53,7 +54,7 @@ SUBJECTS = {
     "long runs": "ten minutes|hour|year",
     "commands": "",
 }
-"""The tables of the document. A row belongs to the first whose pattern matches its name."""
+"""The tables of the documents. A row belongs to the first whose pattern matches its name."""
 
 
 def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
@@ -116,17 +117,16 @@ def table(workloads: Mapping[str, Workload], gate: Gate, subject: str | None = N
 
 
 def save_tables(workloads: Mapping[str, Workload], gate: Gate, rounds: int) -> None:
-    """Replace each table of the document."""
-    text = DOCUMENT.read_text("utf-8")
+    """Replace each table of the documents."""
     how = f"Medians of {rounds} rounds on one core of {_processor()}, in {time.strftime('%B %Y')}:"
     for subject in SUBJECTS:
         lines = [f"<!-- by bench/speed.py: {subject} -->"]
-        before, rest = text.split(lines[0])
+        document = DOCUMENT if subject == "overview" else RESULTS
+        before, rest = document.read_text("utf-8").split(lines[0])
         if subject == "overview":
             lines += [how, ""]
         lines += [*table(workloads, gate, subject), rest[rest.index("<!-- end -->") :]]
-        text = before + "\n".join(lines)
-    DOCUMENT.write_text(text, "utf-8")
+        document.write_text(before + "\n".join(lines), "utf-8")
 
 
 def headline(seconds: Mapping[str, float]) -> str:

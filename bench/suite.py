@@ -123,7 +123,7 @@ DEFAULT: dict[str, Workload] = {
 
 
 def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
-    """The workloads of the table in performance.md, with leader crashes of these presets."""
+    """The workloads of speed.py, with leader crashes of these presets."""
     crashes = {**{name: {"preset": name, **_CRASH} for name in presets}, **REALISTIC, **_VARIANTS}
     return {
         "first election of five servers": trials(10**6, {}),

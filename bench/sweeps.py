@@ -2,7 +2,7 @@
 
     python bench/sweeps.py --save
 
-prints a table, and writes it into docs/background/performance.md. Each sweep is a whole command
+prints a table, and writes it into bench/RESULTS.md. Each sweep is a whole command
 with its report, but without the start of Python and the imports. The table has the medians.
 """
 
@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.calls import SWEEP, program, time_of_sweep
 from bench.gate import Gate
-from bench.speed import DOCUMENT
+from bench.speed import RESULTS
 from bench.workloads import POINT_TRIALS, sweeps
 
 GENERATED_TABLE = re.compile(r"(?<=<!-- by bench/sweeps.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
@@ -58,9 +58,7 @@ def main() -> None:
     print(*lines, sep="\n")
     if options.save:
         text = "\n".join([*lines, ""])
-        DOCUMENT.write_text(
-            GENERATED_TABLE.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8"
-        )
+        RESULTS.write_text(GENERATED_TABLE.sub(lambda _: text, RESULTS.read_text("utf-8")), "utf-8")
 
 
 if __name__ == "__main__":

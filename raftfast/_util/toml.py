@@ -1,4 +1,4 @@
-"""Writes keys and values as TOML, with each value on one line."""
+"""Writes keys and values as TOML."""
 
 from __future__ import annotations
 
@@ -22,13 +22,16 @@ def pairs(table: Mapping[str, Any]) -> list[str]:
 
 
 def dotted_pairs(keys: Mapping[str, Any]) -> list[str]:
-    """Like `pairs`, but leave a key such as cluster.nodes without quotes."""
+    """Like `pairs`, but leave a key such as cluster.nodes unquoted, and list tables one per line."""
     lines = []
     for key, value in keys.items():
         # TOML does not let a dotted key extend a key that has a value, so quote such a key.
         extends_a_key = any(key.startswith(f"{other}.") for other in keys)
         unquoted = _BARE_KEY if extends_a_key else _DOTTED_KEY
-        lines.append(f"{_key(key, unquoted)} = {inline(value)}")
+        text = inline(value)
+        if isinstance(value, list) and len(value) > 1 and isinstance(value[0], Mapping):
+            text = "\n".join(["[", *(f"  {inline(table)}," for table in value), "]"])
+        lines.append(f"{_key(key, unquoted)} = {text}")
     return lines
 
 

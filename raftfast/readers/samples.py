@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+import warnings
+from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from pathlib import PurePath
 from statistics import median
@@ -23,7 +24,7 @@ from .._util.command_lines import quoted
 from .._util.error_messages import Origin, show
 from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
-from ..errors import InputError
+from ..errors import InputError, Notice
 from . import fio
 from .cells import (
     EMPTY,
@@ -85,6 +86,7 @@ class Samples(NamedTuple):
         file: The file that contains the table.
         reading: The report of what was read.
         method: What is known about the column and its unit.
+        sections: The titles of the tables from which the rows come, by their line.
     """
 
     times_ms: Sequence[float]
@@ -94,6 +96,15 @@ class Samples(NamedTuple):
     file: TextFile
     reading: Reading
     method: Method
+    sections: Mapping[int, str]
+
+    def check_titles(self, pooled: Sequence[int]) -> None:
+        """Warn if the rows with these indices come from tables with different titles."""
+        first, last = self.rows[pooled[0]].line, self.rows[pooled[-1]].line
+        above = {title for line, title in self.sections.items() if line < first}
+        if any(first < line < last and title not in above for line, title in self.sections.items()):
+            problem = f"warning: {self.file.name}: tables with different titles are pooled"
+            warnings.warn(f"{problem}; give each configuration its own file", Notice, 2)
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
@@ -106,6 +117,7 @@ def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> 
         with at.blamed():
             return fio.as_samples(fio.sync_percentiles("\n".join(load(file).lines), file.name))
     samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)
+    samples.check_titles(range(len(samples.rows)))
     announce(samples.reading)
     return tuple(samples.times_ms)
 
@@ -168,7 +180,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     method = replace(method, column=name or "", unit=times.unit, is_unit_given=is_given)
     # Add these columns last, so that a count in a record is never read as a time or an outcome.
     names += add_outer_cells(table, rows)
-    return Samples(values_ms, rows, names, column.at, table.file, reading, method)
+    return Samples(values_ms, rows, names, column.at, table.file, reading, method, table.sections)
 
 
 def _check_criteria(table: TextTable, wanted: Wanted) -> None:

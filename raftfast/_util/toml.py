@@ -22,7 +22,7 @@ def pairs(table: Mapping[str, Any]) -> list[str]:
 
 
 def dotted_pairs(keys: Mapping[str, Any]) -> list[str]:
-    """Like `pairs`, but leave a key such as cluster.nodes unquoted, and list tables one per line."""
+    """Like `pairs`, but leave dotted keys unquoted, and give each table of a list its own line."""
     lines = []
     for key, value in keys.items():
         # TOML does not let a dotted key extend a key that has a value, so quote such a key.

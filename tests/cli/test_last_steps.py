@@ -83,7 +83,7 @@ def test_an_error_names_the_way_that_works(line, hint):
 @pytest.mark.slow
 def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
     sweep = "sweep -L election.low=300,301,302,303 -n 50 -j 1"
-    assert "More trials may settle this (in " in said(f"{sweep} -o whole.db")
+    assert "More trials may settle the result (in " in said(f"{sweep} -o whole.db")
     assert "To add them (in " in said("top whole.db --where over_1s<0.01% --per election.low")
     said(f"{sweep} -o part.db --shard 1/2")
     for line in "top part.db", "top part.db --where over_1s<0.01% --per election.low":
@@ -99,12 +99,12 @@ def test_the_time_of_more_trials_follows_the_pace_so_far(monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_report_does_not_suggest_a_key_that_it_calls_unimportant():
-    keys = "-L election.low=1000,2000 -L heartbeat=50,51,52 -n 4000 -j 1"
-    assert "heartbeat_ms, which may be" in said(f"sweep --scenario leader-crash {keys} -o r.db")
-    said("top r.db --report r.html")
+def test_a_report_does_not_call_a_key_unimportant_that_it_suggests():
+    keys = "-L election.low=1000,2000 -L heartbeat=20,60,100 -n 4000 -j 1"
+    said(f"sweep --scenario leader-crash {keys} -o r.db")
+    said("top r.db --by mean --report r.html")
     text = Path("r.html").read_text("utf-8")
-    assert "you can ignore heartbeat_ms" in text and "heartbeat_ms, which may be" not in text
+    assert "you can ignore heartbeat_ms" not in text and "heartbeat_ms, which may be" in text
 
 
 def test_a_data_frame_keeps_the_names_of_the_chosen_columns():

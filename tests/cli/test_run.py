@@ -444,8 +444,7 @@ def test_the_interpreted_backend_can_be_interrupted() -> None:
     terminal.read()
     code, out = terminal.end()
     assert code == 130
-    finished = re.search(r"Interrupted after ([\d,]+) of", out)[1].replace(",", "")
-    assert f" -n {finished} -s 1" in " ".join(out.split())
+    assert re.search(r"Interrupted after [1-9][\d,]* of", out)
 
 
 @pytest.mark.parametrize(

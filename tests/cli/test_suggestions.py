@@ -69,7 +69,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
 @pytest.mark.parametrize(
     "commands",
     [
-        SWEEP,
+        "sweep etcd -L election-timeout=1000,1100 -n 30 -o @.db",
         f"{SWEEP} --shard 1/2; top -- @.db",
         "check --save @.json --strategy slots -n 50 -s 9 -- @.check",
         "check --save @.json --measured @.csv --column took --unit us",
@@ -81,7 +81,6 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     ],
 )
 @pytest.mark.follows(
-    "raftfast compare {} --by",
     "baseline.json",
     "raftfast init --check example.toml",
     "add --save cluster.toml",

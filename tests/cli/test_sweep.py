@@ -68,7 +68,7 @@ def test_the_preset_option_applies_to_a_scenario_without_a_preset(folder: Path) 
 @pytest.mark.slow
 def test_only_a_sweep_from_a_file_is_saved_by_default(folder: Path) -> None:
     varied = ("-L", "cluster.nodes=3,5", *QUICK)
-    assert "were not saved." in raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout
+    assert raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout.startswith("2 of 2")
     assert not (folder / "cluster.db").exists()
     raftfast("sweep", "cluster.toml", *varied, "-o", "ours.db", cwd=folder)
     assert "ours" in raftfast("status", "ours.db", cwd=folder).stdout

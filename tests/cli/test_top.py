@@ -122,7 +122,6 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
     assert "Use election_ms = 150..300, the fastest" in done.stdout
-    assert "were not saved." in done.stdout
 
 
 def test_a_sweep_prints_its_points_in_every_format(tmp_path: Path):

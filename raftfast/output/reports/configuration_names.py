@@ -32,6 +32,8 @@ _QUANTITIES = {
     "rate.availability": "availability",
     NEEDLESS: "number of needless elections a month",
 }
+VISIBLE_REGRET = 0.005
+"""A smaller regret would be printed as 0 %."""
 _CONDITIONS_COMPARED = 100
 _DIGITS_MAX = 6
 
@@ -86,10 +88,6 @@ class ConfigurationNames:
     def label(self, row: int) -> str:
         """Return a label such as "1500 / 100"."""
         return " / ".join(value_texts(self.values(row)))
-
-    def brief(self, row: int) -> str:
-        """Name a configuration in a text that has already named the keys."""
-        return self.label(row) if len(self.choices) > 1 else self.configuration(row)
 
     def condition_label(self, column: int) -> str:
         values = self.recommendation.condition_at(column)

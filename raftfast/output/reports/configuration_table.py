@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -13,6 +14,7 @@ from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from .configuration_names import (
+    VISIBLE_REGRET,
     ConfigurationNames,
     constrained_value_text,
     format_value,
@@ -22,15 +24,12 @@ from .configuration_names import (
 from .document import Aside, Item, Strong, Table, TwoLines
 from .metrics import short_metric_name
 from .point_cells import column_cells, key_names
-from .table_width import TableLayout
+from .rejections import rejection, stability_assumptions
+from .table_width import PROSE_MIN, TableLayout
 
 _WINNER, _TIED, _FAILING, _BEST_OF_EACH = ">", "~", "x", "*"
-_MEANINGS = {
-    _TIED: "may be as good",
-    _FAILING: "does not qualify",
-    _BEST_OF_EACH: "has the best qualifying result of each condition",
-}
 _CONDITIONS_MAX = 12
+_REMARK_GAP = 3
 
 Column = tuple[str, list[str]]
 
@@ -59,33 +58,66 @@ def shown_rows(
     return [*first, *(row for row in rows if row not in first)]
 
 
-def configuration_table(names: ConfigurationNames, rows: Sequence[int], width: float) -> list[Item]:
-    """Return a title, the table and its legend.
+class ConfigurationTable(NamedTuple):
+    """A title, a table and its notes, and the rows in which the table `explains` a rejection."""
 
-    If there is no room for each condition, the table has the smallest and the largest value.
-    """
+    items: list[Item]
+    explains: set[int]
+
+
+def configuration_table(
+    names: ConfigurationNames, rows: Sequence[int], width: float
+) -> ConfigurationTable:
+    """Show each condition if there is room, and otherwise the smallest and the largest value."""
     recommendation = names.recommendation
     count = recommendation.points.shape[1]
     title = quantity(recommendation.by) + (" in ms" if is_time(recommendation.by) else "")
     first = _key_columns(names, rows)
     middle = _condition_columns(names, rows) if count <= _CONDITIONS_MAX else []
-    last = _regret_columns(recommendation, rows)
-    if count > 1 and (not middle or _width([*first, *middle, *last]) > width):
+    is_summary = count > 1 and (not middle or _room([*first, *middle], width) < PROSE_MIN)
+    if is_summary:
         results = recommendation.estimates.value[list(rows)]
         smallest = _column(recommendation, "smallest", np.fmin.reduce(results, axis=1))
         middle = [smallest, _column(recommendation, "largest", results.max(axis=1))]
         title += f" across {counted(count, 'condition')}"
     elif count > 1:
         title += f", by {key_names(names.conditions)}"
-        if last and not set(recommendation.decision.leaders.tolist()) <= set(rows):
-            _add_best_row(recommendation, [*first, *last], middle)
     if len(rows) < len(recommendation.points):
         title += f" ({len(rows):,} of {len(recommendation.points):,} configurations)"
     if title.split()[0].isalpha():  # The name of a metric or a percentile keeps its case.
         title = title[0].upper() + title[1:]
 
-    table = _table([*first, *middle, *last], len(names.choices), spare=len(last))
-    return [f"{title}:", table, Aside(_legend(recommendation, [*first, *middle]))]
+    reasons = _fitting_reasons(names, rows, _room([*first, *middle], width))
+    remarks = [reasons.get(row) or _remark(recommendation, row) for row in rows]
+    has_regrets = recommendation.winner is not None and is_time(recommendation.by)
+    hides_leaders = not set(recommendation.decision.leaders.tolist()) <= set(rows)
+    if has_regrets and hides_leaders and count > 1 and not is_summary:
+        _add_best_row(recommendation, first, middle)
+        remarks.append("best of each condition")
+    table = _table([*first, *middle, ("", remarks)])
+    table = table._replace(left=(-1,), is_prose=True, keys=range(1 + len(names.choices)))
+    notes = map(Aside, stability_assumptions(recommendation))
+    return ConfigurationTable([f"{title}:", table, *notes], set(reasons))
+
+
+def _fitting_reasons(names: ConfigurationNames, rows: Sequence[int], room: float) -> dict[int, str]:
+    """Return why each row is rejected, if that fits. The recommendation explains the first row."""
+    decision = names.recommendation.decision
+    rejected = [row for row in rows if not decision.qualifies[row] and row != decision.order[0]]
+    reasons = {row: rejection(names, row).cell for row in rejected}
+    return {row: reason for row, reason in reasons.items() if len(reason) <= room}
+
+
+def _remark(recommendation: SweepRecommendation, row: int) -> str:
+    if not recommendation.decision.qualifies[row]:
+        return "rejected"
+    remarks = []
+    if row == recommendation.winner:
+        remarks.append("unchecked" if recommendation.unchecked else "recommended")
+    if is_time(recommendation.by) and recommendation.regret(row) > VISIBLE_REGRET:
+        up_to = "up to " if recommendation.points.shape[1] > 1 else ""
+        remarks.append(f"{up_to}{slowdown_text(recommendation.regret(row))} slower")
+    return ", ".join(remarks)
 
 
 def _key_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[Column]:
@@ -127,16 +159,6 @@ def _add_best_row(
         cells.append(format_value(best, recommendation.by, has_unit=False))
 
 
-def _legend(recommendation: SweepRecommendation, columns: Sequence[Column]) -> str:
-    (_, marks), *others = columns
-    meanings = {_WINNER: "is best, but unchecked" if recommendation.unchecked else "is recommended"}
-    meanings |= _MEANINGS
-    legend = [f'"{mark}" {meaning}' for mark, meaning in meanings.items() if mark in marks]
-    if any("?" in cells for _, cells in others):
-        legend.append('"?" is unknown')
-    return f"{'; '.join(legend)}."
-
-
 def _mark(recommendation: SweepRecommendation, row: int) -> str:
     if not recommendation.decision.qualifies[row]:
         return _FAILING
@@ -157,25 +179,16 @@ def _constraint_column(names: ConfigurationNames, limit: Limit, rows: Sequence[i
     return heading, [constrained_value_text(value, limit, has_unit=False) for value in worst]
 
 
-def _regret_columns(recommendation: SweepRecommendation, rows: Sequence[int]) -> list[Column]:
-    if recommendation.winner is None or not is_time(recommendation.by):
-        return []
-    qualifies = recommendation.decision.qualifies
-    cells = [slowdown_text(recommendation.regret(row)) if qualifies[row] else "" for row in rows]
-    return [("slower by up to" if recommendation.points.shape[1] > 1 else "slower by", cells)]
-
-
-def _table(columns: Sequence[Column], choices: int = 0, spare: int = 0) -> Table:
-    """Return a table with the marks, then the `choices`, and the `spare` columns at its end."""
+def _table(columns: Sequence[Column]) -> Table:
     headings, cells = zip(*columns, strict=True)
     rows = [
         [Strong(cell) if cell else cell for cell in row] if row[0] == _WINNER else row
         for row in zip(*cells, strict=True)
     ]
-    header = [TwoLines(heading) for heading in headings]
-    last = range(len(header) - spare, len(header))
-    return Table(header, rows, (), spare=last, keys=range(1 + choices))
+    return Table([TwoLines(heading) for heading in headings], rows, ())
 
 
-def _width(columns: Sequence[Column]) -> float:
-    return TableLayout(_table(columns), math.inf).width_of(range(len(columns)))
+def _room(columns: Sequence[Column], width: float) -> float:
+    """Return the width that these columns leave for the remarks."""
+    used = TableLayout(_table(columns), math.inf).width_of(range(len(columns)))
+    return width - used - _REMARK_GAP

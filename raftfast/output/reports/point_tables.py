@@ -16,14 +16,8 @@ from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, lower_bound_key
 from ...sweeps.analysis.configurations import is_condition
 from ...sweeps.analysis.regions import RELIABLE, Region
-from .document import (
-    CodeText,
-    Hint,
-    Item,
-    Strong,
-    Table,
-)
-from .point_cells import as_option, column_cells, heading, key_names, key_values, text, value_texts
+from .document import CodeText, Item, Strong, Table
+from .point_cells import column_cells, heading, key_names, key_values, text, value_texts
 from .table_width import TableLayout
 
 _TRANSPOSED_EXTRAS = 2
@@ -98,9 +92,6 @@ def _notes(ranking: BestPoints, *, follows_recommendation: bool) -> list[str]:
     if ranking.without_election:
         omitted = counted(ranking.without_election, "point")
         notes.append(f"The table omits {omitted} without an election.")
-        notes.append(
-            Hint("For clusters that keep running, use --by unavailable_ms.mean in `raftfast top`.")
-        )
     return notes
 
 
@@ -125,15 +116,11 @@ def caveats(ranking: BestPoints) -> list[str]:
     These caveats apply only if no configuration is recommended.
     """
     if ranking.largest and Metric.of(ranking.by).is_time:
-        return [
-            "The longest time counts as the best here.",
-            Hint("--worst finds the worst points."),
-        ]
+        return ["The longest time counts as the best here."]
     notes = []
     edges = [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
         notes.append("This ranking ignores needless elections.")
-        notes.append(Hint(f"To limit them, use --where '{_NEEDLESS}<=1' in `raftfast top`."))
     elif _NEEDLESS not in ranking.filtered and not all(map(is_condition, ranking.settings)):
         notes.append(_IGNORES_STABILITY)
     if edges and _NEEDLESS not in ranking.more:
@@ -144,12 +131,9 @@ def caveats(ranking: BestPoints) -> list[str]:
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
     other_keys = set(ranking.settings) - set(ranking.differing_environment) - set(environment)
     if ranking.differing_environment and other_keys:
-        keys = as_option([*ranking.per, *ranking.differing_environment, *environment])
         notes.append(f"The rows also differ in {key_names(ranking.differing_environment)}.")
-        notes.append(Hint(f"To compare like with like, use --per {keys} in `raftfast top`."))
     elif environment and len(environment) < len(ranking.settings) and not ranking.frontier:
         notes.append(f"The best points may just have the mildest {key_names(environment)}.")
-        notes.append(Hint("To compare like with like, name such keys in --per."))
     return notes
 
 
@@ -292,10 +276,9 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
         f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
         "them pass the filters. Keys that are not shown can have any value."
     )
-    hint = Hint("To fix a key yourself, add it to --per or --where.")
     header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", "qualify"]
     table = Table(header, rows, (), spare=[len(header) - 2], keys=range(len(ranking.per)))
-    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials_note(ranking), note, hint]]
+    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials_note(ranking), note]]
 
 
 def every_point(ranking: BestPoints) -> list[Item]:

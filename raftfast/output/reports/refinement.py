@@ -25,7 +25,7 @@ def refinement_sentences(fine: SweepRecommendation) -> list[str]:
         return [f"The sweep was not refined, because {refinement}."]
     if fine.winner is None:
         return []
-    return [_changes(refinement.coarse, fine), *_near_limit(refinement, fine)]
+    return [_changes(refinement.coarse, fine)]
 
 
 def _changes(coarse: SweepRecommendation, fine: SweepRecommendation) -> str:
@@ -54,7 +54,11 @@ def _facts(recommendation: SweepRecommendation) -> dict[str, str]:
     return facts
 
 
-def _near_limit(refinement: Refinement, fine: SweepRecommendation) -> list[str]:
+def near_limit(fine: SweepRecommendation) -> list[str]:
+    """Warn if refining has left the winner little reserve, and name a safer value."""
+    refinement = cast(SweepResult, fine.result)._refinement
+    if not isinstance(refinement, Refinement) or not fine.is_default:
+        return []
     rate = fine.needless_per_month
     if rate is None or rate <= NEEDLESS_MAX / 2:
         return []

@@ -119,6 +119,8 @@ def variants(
         for parts in itertools.product(*values_by_axis):
             values = {key: value for part in parts for key, value in part.items()}
             sides.append(_variant(source, origin, values, options))
+    if len({side.label for side in sides}) < len(sides):  # Two formulas share a name.
+        return [replace(side, label="") for side in sides]
     return sides
 
 

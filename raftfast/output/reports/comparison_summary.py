@@ -15,6 +15,7 @@ from ...comparisons.sweep_points import averages, value_label
 from ...comparisons.variants import KeyLabel
 from ...comparisons.winner import find_tied_sides
 from ...runs.problems import ScenarioCaveats, gather_caveats
+from ...scenarios.named_strategies import without_formula
 from ...scenarios.notation import as_typed
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
@@ -46,6 +47,9 @@ class ComparisonSummary:
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
             self.groups.setdefault(group_name(pair.group), []).append(pair)
+        by_label = {_group_label(pairs[0].group): pairs for pairs in self.groups.values()}
+        if len(by_label) == len(self.groups):  # Two formulas may share a name.
+            self.groups = by_label
         # It is easier to choose among many strategies if the fastest comes first.
         self.is_ranking = compared.varied == ("strategy",) and len(compared.pairs) > DETAILED_MAX
 
@@ -202,3 +206,8 @@ class ComparisonSummary:
 
 def group_name(group: Mapping[str, Any]) -> str:
     return ", ".join(f"{key} = {as_typed(key, value)}" for key, value in group.items())
+
+
+def _group_label(group: Mapping[str, Any]) -> str:
+    labels = {key: without_formula(key, as_typed(key, value)) for key, value in group.items()}
+    return group_name(labels)

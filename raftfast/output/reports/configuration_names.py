@@ -83,7 +83,17 @@ class ConfigurationNames:
 
     def configuration(self, row: int) -> str:
         """Return a phrase such as "election-timeout = 1500 and heartbeat-interval = 100"."""
-        return assignments(self.values(row))
+        values = self.values(row)
+        if self._has_shared_name and "strategy" in values:
+            values["strategy"] = repr(values["strategy"])
+        return assignments(values)
+
+    @cached_property
+    def _has_shared_name(self) -> bool:
+        """Whether two formulas have one name, so that a sentence must quote the whole formula."""
+        spec = self.recommendation.spec
+        strategies = {spec.table("timeouts", point).strategy for point in spec.strategy_points()}
+        return len({text(strategy, key="strategy") for strategy in strategies}) < len(strategies)
 
     def label(self, row: int) -> str:
         """Return a label such as "1500 / 100"."""

@@ -32,14 +32,17 @@ def follow(tmp_path, monkeypatch, rough_rates):
     for suffix, text in FILES.items():
         (tmp_path / f"{NAME}{suffix}").write_text(text, "utf-8")
 
-    def run(commands, edit=lambda: None):
+    def run(commands, edit=lambda: None, options=()):
+        def execute(name, *words):
+            return raftfast(name, *options, *words, cwd=tmp_path)
+
         for command in commands.split("; "):
-            done = raftfast(*(x.replace("@", NAME) for x in shlex.split(command)), cwd=tmp_path)
+            done = execute(*(x.replace("@", NAME) for x in shlex.split(command)))
         text = (done.stdout + done.stderr).replace("\\\n", "")
-        lines = re.findall(r"^ +raftfast (.*)", text, re.MULTILINE)
+        lines = re.findall(r"^(?: +|Next: )raftfast (.*)", text, re.MULTILINE)
         assert lines, text
         edit()
-        return done, [raftfast(*shlex.split(line), cwd=tmp_path) for line in lines]
+        return done, [execute(*shlex.split(line)) for line in lines]
 
     return run
 
@@ -54,15 +57,15 @@ def follow(tmp_path, monkeypatch, rough_rates):
         slow(f"compare etcd {OVERRIDES} --measured @.csv --column took"),
         f"{SWEEP}; run --point 2 -p heartbeat=20 -- @.db",
         f"{SWEEP}; compare --by nodes --where 'latency<5' -- @.db",
-        slow(f"{SWEEP}; top --plot @.svg --x nodes --format md -- @.db"),
+        slow(f"{SWEEP}; top --plot @.svg --x nodes -- @.db"),
         slow(f"rank {OVERRIDES} {FORMULA} --fixed-parameters --no-verify -- @.toml"),
     ],
 )
 def test_a_repeated_command_gives_the_same_result(follow, commands):
-    first, (*_, again) = follow(commands)
+    first, (*_, again) = follow(commands, options=["--format", "md"])
     assert again.returncode == 0, again.stderr
     before, after = (re.sub(r"trials in .*/s|\./|\s|\\", "", x.stdout) for x in (first, again))
-    assert before == after or "--format" in commands
+    assert before == after or "--plot" in commands
 
 
 @pytest.mark.slow
@@ -70,6 +73,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     "commands",
     [
         "sweep etcd -L election-timeout=1000,1100 -n 30 -o @.db",
+        "sweep etcd -L election-timeout=300,1000 -n 1000 -o @.db",
         f"{SWEEP} --shard 1/2; top -- @.db",
         "check --save @.json --strategy slots -n 50 -s 9 -- @.check",
         "check --save @.json --measured @.csv --column took --unit us",

@@ -116,10 +116,10 @@ def command(
             lines.append("  raftfast init --check")
         lines.append("  raftfast check --save baseline.json")
     elif check:
-        text = _check_file(base, path) if base else checklist.template()
+        text, code_option = _check_file(base, path) if base else (checklist.template(), "")
         named = "" if path == _CHECK else f" {argument}"
         for option in ("--save", "--against"):
-            lines.append(f"  raftfast check{named} {option} baseline.json")
+            lines.append(f"  raftfast check{named}{code_option} {option} baseline.json")
     elif measure:
         from ..harness import system
 
@@ -233,14 +233,16 @@ def _scenario_file(base: ScenarioSource, scenario: Scenario, path: str) -> str:
     return file_text([given, [advice, *lines]])
 
 
-def _check_file(base: ScenarioSource, path: str) -> str:
+def _check_file(base: ScenarioSource, path: str) -> tuple[str, str]:
+    """Return the text of the check, and the option that loads its code."""
     from ..checks.checklist import validate
     from ..checks.timeout_gate import gate_text
 
     name = preset.label(base.path or "default")
-    text = gate_text(name, _scenario_keys(base, path), base.load())
-    validate(text, path)
-    return text
+    scenario = base.load()
+    text = gate_text(name, _scenario_keys(base, path), scenario)
+    validate(text, path, scenario.timeouts.code)
+    return text, _code_option(scenario)
 
 
 def _scenario_keys(base: ScenarioSource, path: str) -> dict[str, object]:

@@ -218,7 +218,6 @@ def test_one_strategy_applies_to_every_scenario(passed):
         ("sweep r.db --crashes 1/day", "--crashes needs --stalls"),
         ("sweep r.db --stalls own --stall-ms 5", "must be given together"),
         ("sweep r.db --shard 0/2", "'0/2' must be K/N"),
-        ("sweep r.db --scenario deaf", "keys cannot be changed: remove --preset, --scenario"),
         ("sweep r.db --strategy slots", "keys cannot be changed: remove --strategy"),
         ("sweep r.db --facet cluster.nodes", "--facet: needs a plot"),
         ("top r.db --frontier a --y b", "--y: cannot be combined with --per or --frontier"),

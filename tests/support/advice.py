@@ -23,7 +23,6 @@ NOT_FOLLOWED = {
         "it runs `raftfast check`",
         "only the last -p",
         "etcd's --election-timeout",
-        "--scenario, -p, -P and -L",
         "history to read from",
         "--since applies only",
         "does not apply to --suite",

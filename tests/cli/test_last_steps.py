@@ -84,7 +84,6 @@ def test_an_error_names_the_way_that_works(line, hint):
 def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
     sweep = "sweep -L election.low=300,301,302,303 -n 50 -j 1"
     assert "More trials may settle the result (in " in said(f"{sweep} -o whole.db")
-    assert "To add them (in " in said("top whole.db --where over_1s<0.01% --per election.low")
     said(f"{sweep} -o part.db --shard 1/2")
     for line in "top part.db", "top part.db --where over_1s<0.01% --per election.low":
         assert "(in " not in said(line) and " -n " not in said(line)

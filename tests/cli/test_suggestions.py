@@ -73,7 +73,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     "commands",
     [
         "sweep etcd -L election-timeout=1000,1100 -n 30 -o @.db",
-        "sweep etcd -L election-timeout=300,1000 -n 1000 -o @.db",
+        "sweep etcd -L election.low=400,1000 -n 1000 -o @.db",
         f"{SWEEP} --shard 1/2; top -- @.db",
         "check --save @.json --strategy slots -n 50 -s 9 -- @.check",
         "check --save @.json --measured @.csv --column took --unit us",

@@ -62,10 +62,10 @@ def test_the_notes_on_the_best_points_count_what_is_left_out():
     groups = [Group({"n": n}) for n in range(7)]
     row = {"point": 5, "n": 7, "t": 30, P99: None, f"{P99}.at_least": 400.0}
     groups.append(Group({"n": 7}, [4, 5], [row], 3))
-    found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
+    found = best_for_each(groups, without_election=6, trials_needed=900)
     expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | > 400
-        ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
-        tried ... is a lower bound ... omits 6 points"""
+        ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ...
+        is a lower bound ... omits 6 points"""
     assert_says(point_tables.sections(found), expected, ["mildest", "n = 5"])
 
 

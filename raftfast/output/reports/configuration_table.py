@@ -27,7 +27,7 @@ from .point_cells import column_cells, key_names
 from .rejections import rejection, stability_assumptions
 from .table_width import PROSE_MIN, TableLayout
 
-_WINNER, _TIED, _FAILING, _BEST_OF_EACH = ">", "~", "x", "*"
+_WINNER, _TIED, _FAILING = ">", "~", "x"
 _CONDITIONS_MAX = 12
 _REMARK_GAP = 3
 
@@ -74,8 +74,7 @@ def configuration_table(
     title = quantity(recommendation.by) + (" in ms" if is_time(recommendation.by) else "")
     first = _key_columns(names, rows)
     middle = _condition_columns(names, rows) if count <= _CONDITIONS_MAX else []
-    is_summary = count > 1 and (not middle or _room([*first, *middle], width) < PROSE_MIN)
-    if is_summary:
+    if count > 1 and (not middle or _room([*first, *middle], width) < PROSE_MIN):
         results = recommendation.estimates.value[list(rows)]
         smallest = _column(recommendation, "smallest", np.fmin.reduce(results, axis=1))
         middle = [smallest, _column(recommendation, "largest", results.max(axis=1))]
@@ -89,11 +88,6 @@ def configuration_table(
 
     reasons = _fitting_reasons(names, rows, _room([*first, *middle], width))
     remarks = [reasons.get(row) or _remark(recommendation, row) for row in rows]
-    has_regrets = recommendation.winner is not None and is_time(recommendation.by)
-    hides_leaders = not set(recommendation.decision.leaders.tolist()) <= set(rows)
-    if has_regrets and hides_leaders and count > 1 and not is_summary:
-        _add_best_row(recommendation, first, middle)
-        remarks.append("best of each condition")
     table = _table([*first, *middle, ("", remarks)])
     table = table._replace(left=(-1,), is_prose=True, keys=range(1 + len(names.choices)))
     notes = map(Aside, stability_assumptions(recommendation))
@@ -144,19 +138,6 @@ def _condition_columns(names: ConfigurationNames, rows: Sequence[int]) -> list[C
         _column(recommendation, names.condition_label(i), values)
         for i, values in enumerate(results)
     ]
-
-
-def _add_best_row(
-    recommendation: SweepRecommendation, others: Sequence[Column], conditions: Sequence[Column]
-) -> None:
-    """Add a row with each condition's best result, against which regrets are measured."""
-    (_, marks), *unused = others
-    marks.append(_BEST_OF_EACH)
-    for _, cells in unused:
-        cells.append("")
-    for column, (_, cells) in enumerate(conditions):
-        best = recommendation.estimates.value[recommendation.decision.leaders[column], column]
-        cells.append(format_value(best, recommendation.by, has_unit=False))
 
 
 def _mark(recommendation: SweepRecommendation, row: int) -> str:

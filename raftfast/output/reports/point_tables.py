@@ -8,7 +8,7 @@ from dataclasses import replace
 from statistics import median_high
 from typing import Any
 
-from ..._util.wording import at_least, between, counted, decimals, joined, plural
+from ..._util.wording import at_least, between, counted, decimals, plural
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import short_name
@@ -118,16 +118,10 @@ def caveats(ranking: BestPoints) -> list[str]:
     if ranking.largest and Metric.of(ranking.by).is_time:
         return ["The longest time counts as the best here."]
     notes = []
-    edges = [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
         notes.append("This ranking ignores needless elections.")
     elif _NEEDLESS not in ranking.filtered and not all(map(is_condition, ranking.settings)):
         notes.append(_IGNORES_STABILITY)
-    if edges and _NEEDLESS not in ranking.more:
-        which = "At least one of the best points" if ranking.per else "The best point"
-        notes.append(
-            f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
-        )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
     other_keys = set(ranking.settings) - set(ranking.differing_environment) - set(environment)
     if ranking.differing_environment and other_keys:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from typing import cast
 
-from ..._util.wording import joined, plural
+from ..._util.wording import plural
 from ...runs.long_run.stability import NEEDLESS_MAX
 from ...runs.long_run.stall_tolerance import SHORTEST_MS
 from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from ...sweeps.analysis.refinement import Refinement
 from ...sweeps.results import SweepResult
-from .configuration_names import format_value, quantity
+from .configuration_names import ConfigurationNames, format_value
 from .point_cells import text
 from .recommendation_text import stall_length
 
@@ -23,35 +23,17 @@ def refinement_sentences(fine: SweepRecommendation) -> list[str]:
         return []
     if isinstance(refinement, str):
         return [f"The sweep was not refined, because {refinement}."]
+    coarse = refinement.coarse
     if fine.winner is None:
         return []
-    return [_changes(refinement.coarse, fine)]
-
-
-def _changes(coarse: SweepRecommendation, fine: SweepRecommendation) -> str:
     if coarse.setting == fine.setting:
-        return "Refining found no better configuration."
-    before = _facts(coarse)
-    after = _facts(fine)
-    changes = [
-        f"{name} from {before[name]} to {after[name]}"
-        for name in before
-        if before[name] != after.get(name, before[name])
-    ]
-    return f"Refining changed {joined(changes)}."
-
-
-def _facts(recommendation: SweepRecommendation) -> dict[str, str]:
-    """Return the winner's values, its worst time and its tolerated stall, by their names."""
-    row = int(recommendation.decision.order[0])
-    setting = recommendation.setting_at(row)
-    facts = {short_name(key): text(value, key=key) for key, value in setting.items()}
-    worst = recommendation.estimates.value[row, recommendation.worst_condition(row)]
-    facts[f"the {quantity(recommendation.by)}"] = format_value(worst, recommendation.by)
-    tolerance = recommendation.tolerance
-    if tolerance and SHORTEST_MS <= tolerance.stall_ms < math.inf:
-        facts["the tolerated stall"] = stall_length(tolerance.stall_ms)
-    return facts
+        return ["Refining found no better configuration."]
+    row = int(coarse.decision.order[0])
+    worst = format_value(coarse.estimates.value[row, coarse.worst_condition(row)], coarse.by)
+    sentence = f"Before refining, {ConfigurationNames(coarse).configuration(row)} won with {worst}"
+    if coarse.tolerance and SHORTEST_MS <= coarse.tolerance.stall_ms < math.inf:
+        sentence += f", and tolerated stalls of {stall_length(coarse.tolerance.stall_ms)}"
+    return [f"{sentence}."]
 
 
 def near_limit(fine: SweepRecommendation) -> list[str]:

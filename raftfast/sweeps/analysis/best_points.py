@@ -19,12 +19,10 @@ from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric, full_metric
 from ..columns import SweepColumns
 from ..conditions import Condition
-from ..specs.axes import are_numbers
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked
-from .valid_values import FurtherValues
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
@@ -104,8 +102,6 @@ class BestPoints:
         ranges: The range-valued keys that have a swept part, such as the lower end.
         ends: The columns that hold the confidence interval of `by`.
         more: Additional columns, most important first.
-        edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
-            to "smallest" or "largest".
         has_limits: Whether any filter applies to a result instead of a key.
         regions: The sampled keys for which each group has ranges.
         trials_needed: The trials per point that a filter on a small rate needs, or 0 if the sweep
@@ -123,7 +119,6 @@ class BestPoints:
     ranges: Sequence[str]
     ends: Sequence[str]
     more: Sequence[str]
-    edges: Mapping[str, str] = field(default_factory=dict)
     has_limits: bool = False
     regions: Sequence[str] = ()
     trials_needed: int = 0
@@ -255,11 +250,10 @@ def best_points(
     derived = [name for name in needed if name not in result.columns]
     key_filters = [row_filter for row_filter in filters if row_filter.column in (*swept, *DERIVED)]
     has_limits = len(key_filters) < len(filters)
-    timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
     interval_columns = [end for name in (by, *compared) for end in result.interval_of(name)]
     with result.unchanging():
         # Read all columns in one pass, including the columns that a recommendation needs.
-        result.table.columns([by, *per, *compared, *timeouts], also=interval_columns)
+        result.table.columns([by, *per, *compared], also=interval_columns)
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, key_filters)
         regions = []
@@ -283,8 +277,6 @@ def best_points(
     for group, points in zip(groups, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
     keys = _displayed_keys(swept, per, by, rows.values())
-    # Under a constraint, the points beyond an edge may all be slower, or may all violate it.
-    edge_keys = [] if frontier or has_limits else [key for key in keys if key in timeouts]
     has_regions = any(group.region for group in groups)
     return BestPoints(
         by=by,
@@ -298,7 +290,6 @@ def best_points(
         ranges=[key for key in ranges if key not in swept],
         ends=result.interval_of(by),
         more=extra,
-        edges=_edges(result, groups, edge_keys),
         has_limits=has_limits,
         regions=regions if has_regions else (),
         trials_needed=_trials_needed(result, where),
@@ -420,28 +411,6 @@ def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
         return 0
     needed = trials_for(min(upper_bounds))
     return needed if needed > result.spec.trials else 0
-
-
-def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
-    edges: dict[str, str] = {}
-    places = result["point"].searchsorted([group.points[0] for group in groups if group.points])
-    for key in keys:
-        (values,) = result.table.columns([key])
-        best = [values[place] for place in places]
-        if not are_numbers(best):
-            continue
-        if result.table.numbers(key) is None:
-            continue
-        tried = sorted(set(values) - {None})
-        if len(tried) <= 2:
-            continue
-        for end, value in ("smallest", tried[0]), ("largest", tried[-1]):
-            if value not in best:
-                continue
-            point = int(result["point"][places[best.index(value)]])
-            if FurtherValues(result.spec, [point], key).exist_beyond(end):
-                edges.setdefault(key, end)
-    return edges
 
 
 def swept_key(result: SweepColumns, key: str, option: str, others: Sequence[str] = ()) -> str:

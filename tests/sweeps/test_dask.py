@@ -123,6 +123,7 @@ def test_lost_workers_wrong_versions_and_a_lost_scheduler_are_handled(
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 5)
     address, (first, second, scheduler) = cluster
     gives_the_same_results_with_rules(address, tmp_path)
+    continues_beside_a_frozen_worker(address, first, monkeypatch)
     gives_the_same_results_also_when_a_worker_is_killed(address, first, tmp_path)
     refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
     set_version_of_workers(address, VERSION)
@@ -132,6 +133,25 @@ def test_lost_workers_wrong_versions_and_a_lost_scheduler_are_handled(
 def gives_the_same_results_with_rules(address, tmp_path):
     alone = sweep_of_rules(tmp_path, "alone.db", jobs=1)
     assert sweep_of_rules(tmp_path, "dask.db", executor="dask", scheduler=address) == alone
+
+
+def continues_beside_a_frozen_worker(address, worker, monkeypatch):
+    """The worker is frozen from the start, until nearly all points are done."""
+    spec = {"trials": 10, "sweep": {"timeouts.heartbeat_ms": list(range(10, 50))}}
+    until = time.monotonic() + PATIENCE_S
+
+    def thaw(progress):
+        assert time.monotonic() < until
+        if progress.done >= 35:
+            worker.send_signal(signal.SIGCONT)
+
+    worker.send_signal(signal.SIGSTOP)
+    with monkeypatch.context() as patch:
+        patch.setattr("raftfast.sweeps.plan.PIECES_MAX", 1)
+        patch.setattr("raftfast.sweeps.executors._CHECK_S", 0.1)
+        patch.setattr("raftfast.sweeps.executors._PROGRESS_INTERVAL_S", 0)
+        with sweep(spec, executor="dask", scheduler=address, progress=thaw) as result:
+            assert result.status()["done"] == 40
 
 
 def gives_the_same_results_also_when_a_worker_is_killed(address, worker, tmp_path):

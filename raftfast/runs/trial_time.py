@@ -34,7 +34,10 @@ class Timing(NamedTuple):
 
 
 def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0) -> Timing:
-    """Run up to `trials` trials from number `first` on, for about `limit_s` seconds at most."""
+    """Run up to `trials` trials from number `first` on, for about `limit_s` seconds at most.
+
+    The result leaves out the worker's set-up, unless that is negligible.
+    """
     worker = Worker(engine_config(scenario), engines.name())
     running: list[float] = []
 
@@ -46,6 +49,7 @@ def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0
     size = min(trials, 1 if has_fixed_duration else _FIRST_ELECTIONS)
     done = 0
     seconds = 0.0
+    largest = 0
     timer = threading.Timer(limit_s + _GRACE_S, stop)
     began = _clock()
     timer.start()
@@ -56,8 +60,14 @@ def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0
             if values.shape[1] < size:
                 return Timing(done + max(running[0], values.shape[1]), seconds)
             done += size
+            largest = max(largest, size)
             affordable = int((limit_s - seconds) * done / seconds)
             size = min(trials - done, affordable, _GROWTH * done, BLOCK)
     finally:
         timer.cancel()
+    if seconds < limit_s / 2 and not worker.stopped:
+        # Allocating memory and building shortcuts may have taken longer than the trials.
+        began = _clock()
+        worker.run(scenario.seed, first, largest)
+        seconds = max(_clock() - began, 1e-9) * done / largest
     return Timing(done, seconds)

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftfast.runs import trial_time
 from raftfast.runs.trial_time import Timing
 from raftfast.sweeps import estimate
 from raftfast.sweeps.specs.spec import Spec
@@ -82,6 +83,33 @@ def test_the_time_left_allows_for_a_slow_last_point(monkeypatch):
     left.measure(1)
     assert left.seconds(300, 1) == pytest.approx(100 * (5 + 7 + 1001))
     assert left.seconds(50, 2) == pytest.approx(50 * 1001)
+
+
+@pytest.mark.parametrize(("nodes", "expected"), [([900, 3, 5, 7], 5 / 900), ([3, 5, 7, 900], 1)])
+def test_only_faster_points_at_the_end_lower_the_relative_cost(monkeypatch, nodes, expected):
+    spec = Spec.from_dict({"trials": 100, "sweep": {"cluster.nodes": nodes}})
+    timed_by(monkeypatch, lambda point: point.cluster.nodes)
+    left = estimate.TimeLeft(spec, range(4))
+    assert left.relative_cost(300) == 1
+    left.measure(0)
+    assert left.relative_cost(300) == pytest.approx(expected, rel=1e-3)
+
+
+def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
+    now = [0.0]
+    run = trial_time.Worker.run
+
+    def timed_run(worker, seed, first, count):
+        set_up_s = 0 if now[0] else 50
+        now[0] += set_up_s + 0.01 * count
+        return run(worker, seed, first, count)
+
+    monkeypatch.setattr(trial_time.Worker, "run", timed_run)
+    monkeypatch.setattr(trial_time, "_clock", lambda: now[0])
+    timing = trial_time.time_trials(
+        Spec.from_dict({"sweep": {"nodes": [3]}}).simulated(0), 550, 3600
+    )
+    assert timing == (550, pytest.approx(5.5))
 
 
 @pytest.mark.parametrize(("workers", "seconds"), [(1, 1 + 4 * 2), (2, 1 + 2 * 2), (16, 1 + 2)])

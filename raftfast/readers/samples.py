@@ -1,10 +1,10 @@
 """Reads election times or latencies from one column of a file.
 
 A file may hide failed elections, which would make its times look too good. The signs are a line of
-text among the rows, a tally such as "Failed: 3", empty lines within a single column, and a time of
-0. A sign causes a warning, or an error if the rest of the file confirms it, as missing run numbers
-do. Irregular empty lines count as empty cells. `outcomes`, `summary_rows` and `other_columns` look
-for the other ambiguities.
+text among the rows, a tally such as "Failed: 3", and empty lines within a single column. A sign
+causes a warning, or an error if the rest of the file confirms it, as missing run numbers do.
+Irregular empty lines count as empty cells, and a time of 0 is an error unless it is an outage.
+`outcomes`, `summary_rows` and `other_columns` look for the other ambiguities.
 """
 
 from __future__ import annotations

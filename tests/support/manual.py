@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 import click
@@ -17,9 +17,9 @@ GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
 WIDTH = 100
 SHARED_OPTIONS = "Each command below lists those of these options that it accepts."
 INTRODUCTION = (
-    "This page lists the supported API, which you import from `raftfast`. It has the full "
-    "description of each function, and the main members of each class. `help()` describes the "
-    "other members and the types of a result's parts, and has an example for each class.\n\n"
+    "This page lists the supported API, which you import from `raftfast`. It has the arguments "
+    "of each function, and the main members of each class. `help()` also describes a function's "
+    "exceptions, the other members, and the types of a result's parts.\n\n"
     "`to_pandas()` returns a result as a data frame. A row is a trial, a comparison, a point of a "
     "sweep, or a timeout that `tune` considered. `drop_constant=True` omits constant columns."
 )
@@ -128,7 +128,7 @@ def python_page() -> str:
     for name in raftfast.SUPPORTED:
         value = getattr(raftfast, name)
         if not inspect.isclass(value):
-            parts += [f"## {name}", _block(f"{_call(name, value)}\n\n{inspect.getdoc(value)}")]
+            parts += [f"## {name}", _function_block(value)]
         elif issubclass(value, BaseException):
             exceptions.append(f"| `{name}` | {_one_line(_description(value))} |")
         else:
@@ -136,6 +136,13 @@ def python_page() -> str:
     table = "\n".join(["| class | meaning |", "|---|---|", *exceptions])
     parts += ["## Errors and warnings", table]
     return "\n\n".join(parts) + "\n"
+
+
+def _function_block(function: Callable[..., object]) -> str:
+    """Return a function's signature and its docstring, without the exceptions."""
+    sections = _SECTION.split(inspect.getdoc(function))
+    kept = [text for text in sections if not text.startswith("Raises:")]
+    return _block("\n\n".join([_call(function.__name__, function), *kept]))
 
 
 def _class_parts(kind: type) -> list[str]:

@@ -2,7 +2,8 @@
 
 A *line* of the grid consists of the points that differ only in one axis. The trials of a few lines
 show how the errors are correlated. All estimates and standard errors still come from the results
-file.
+file. Without stored samples, the trials are replayed, but only for an effect that may be due to
+chance. A replay counts only if it has the stored digest, and code is never replayed.
 """
 
 from __future__ import annotations

@@ -95,6 +95,16 @@ def test_only_faster_points_at_the_end_lower_the_relative_cost(monkeypatch, node
     assert left.relative_cost(300) == pytest.approx(expected, rel=1e-3)
 
 
+def test_the_time_left_finds_rare_slow_points_up_to_the_end(monkeypatch):
+    monkeypatch.setattr(Spec, "simulated", Spec.effective_values)
+    timed_by(monkeypatch, lambda values: 100 if values["cluster.nodes"] == 3 else 1)
+    axes = {"network.latency_ms": list(range(1, 101)), "cluster.nodes": list(range(3, 11))}
+    left = estimate.TimeLeft(Spec.from_dict({"trials": 1, "sweep": axes}), range(800))
+    for done in range(0, 800, 16):
+        left.measure(done)
+        assert 0.5 < left.seconds(800 - done, 1) / ((800 - done) * 107 / 8) < 2
+
+
 def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
     now = [0.0]
     run = trial_time.Worker.run

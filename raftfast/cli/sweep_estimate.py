@@ -9,6 +9,7 @@ from .. import engine
 from .._util import cores
 from .._util.wording import counted, duration
 from ..output import formats
+from ..scenarios.named_strategies import without_formula
 from ..scenarios.notation import as_typed
 from ..sweeps.analysis.configurations import condition_keys, has_mixed_sample
 from ..sweeps.estimate import estimate, with_stalls
@@ -40,7 +41,8 @@ def estimate_duration(
     recommends = kept_value("form") not in ("csv", "json")
     has_checks = recommends and has_choices and not has_mixed_sample(spec, None)
     # The estimate covers only the first stage of the trials. Stalls replace most checks.
-    is_complete = is_known and spec.adaptive is None and (stall_options or not has_checks)
+    has_stalls = stall_options is not None and stall_options["per_day"] != 0
+    is_complete = is_known and spec.adaptive is None and (has_stalls or not has_checks)
     qualifier = "about" if is_complete else "more than"
     time = f"{qualifier} {duration(seconds)}"
     lines = [
@@ -65,7 +67,8 @@ def estimate_duration(
     for index in timed[:_SHOWN_MAX]:
         values = spec.effective_values(index).items()
         shown = ", ".join(
-            f"{_NAMES.get(key, key)} = {as_typed(key, value)}" for key, value in values
+            f"{_NAMES.get(key, key)} = {without_formula(key, as_typed(key, value))}"
+            for key, value in values
         )
         lines.append(f"point {index}: {shown}")
     if "under" in spec.keys:

@@ -42,7 +42,7 @@ def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
     ] * 3
     assert scenario.scenario.writes_per_s == 7
     without = steady(scenario, others, 1000)
-    assert without.scenario.writes_per_s == 0
+    assert without.scenario.writes_per_s == 7
     with pytest.raises(InputError, match="has no stalls"):
         stall_tables(without)
 

@@ -54,6 +54,14 @@ def between(
     return estimate
 
 
+def is_clearly_below(first: Estimate, other: Estimate, fraction: float) -> bool:
+    """Return whether `other` exceeds `first` by a fraction of it, beyond their margins of error."""
+    if first.value is None or first.high is None or other.value is None or other.low is None:
+        return False
+    margin = math.hypot(first.high - first.value, other.value - other.low)
+    return other.value - first.value > margin + fraction * first.value
+
+
 def share(hits: int, trials: int, unknown: int = 0) -> Estimate:
     """Return the fraction of hits, if `unknown` further trials may be hits."""
     low = float(wilson(hits, trials).low)

@@ -98,7 +98,7 @@ CALLS = [
       "seed": 4, "jobs": 3, "band": 0.025, "correction": "bh", "until": "decided", "max_trials": 9,
       "metrics": ["election_ms.p99", "messages"]}),
     (COMPARE, "compare paper --strategy mine=low_ms+u", {"names": ["paper", "mine"]}),
-    ("comparisons.api.with_prices", f"compare paper default -n 2 -j 2 --metrics messages {STALLS}",
+    (COMPARE, f"compare paper default -n 2 -j 2 --metrics messages {STALLS}",
      {"stalls": (48, (200, 3000)), "crashes_per_month": 2 * DAYS, "jobs": 2}),
     (POINTS, "compare r.db --by cluster.nodes --reference 5 --band 4 --correction none -j 3 "
      "--metrics messages --where trials>1",

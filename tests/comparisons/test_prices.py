@@ -203,8 +203,5 @@ def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch)
 
 def test_every_non_dominated_side_can_dominate_others():
     costs = {"quick": (100, 9), "calm": (500, 1), "slow": (200, 9), "slowest": (900, 2)}
-    expected = {
-        side: SimpleNamespace(failover_ms=ms, needless_per_month=rate, leaderless=0)
-        for side, (ms, rate) in costs.items()
-    }
+    expected = {side: raftfast.Expectation(ms, 0, rate, 0) for side, (ms, rate) in costs.items()}
     assert _dominators(expected) == {"slow": "quick", "slowest": "calm"}

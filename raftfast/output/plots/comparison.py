@@ -182,8 +182,7 @@ def _estimate(compared: Compared, name: str, metric: str) -> Estimate:
         return compared[name].estimate(metric)
     if name not in compared.running:
         return Estimate(None)
-    expectation = compared.running[name]
-    return Estimate(getattr(expectation, metric), *expectation.interval(metric))
+    return compared.running[name]._estimate(metric)
 
 
 @style()

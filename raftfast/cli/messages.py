@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
 
 import click
@@ -23,6 +24,12 @@ def print_advice(text: str) -> None:
     """Write advice to stderr, unless the command was given -q."""
     if not kept_value("quiet"):
         print_message(text)
+
+
+def shares_terminal() -> bool:
+    """Return whether advice appears on the same screen as the report."""
+    is_terminal = all(stream and stream.isatty() for stream in (sys.stdout, sys.stderr))
+    return is_terminal and not kept_value("quiet")
 
 
 def advise_readings() -> None:

@@ -495,14 +495,30 @@ def test_a_metric_without_a_description_appears_only_in_the_table(here, capsys):
 
 
 @pytest.mark.slow
-def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
+def test_identical_variants_are_called_identical_and_each_side_has_one_row(capsys):
     same = compare(capsys, "-L", "stop.limit_ms=9000,20000", "-n", "400")
     assert "give identical results" in same
     lines = compare(capsys, "etcd-3.5", "--strategy", "all", "-n", "50").splitlines()
     assert max(map(len, lines)) <= 80
-    assert sum("To add trials" in line for line in lines) == 1
-    trials = lines[lines.index("In a newly started cluster:") :]
-    assert sum(line.startswith("slots  ") for line in trials) == 1
+    assert sum(line.startswith("slots  ") for line in lines) == 1
+
+
+@pytest.mark.slow
+def test_a_comparison_of_two_strategies_is_short_and_teaches_no_options(capsys):
+    output = compare(capsys, "paper", "--strategy", "uniform", "--strategy", "rotating-followers")
+    assert len(output.splitlines()) <= 12 and "--" not in output
+
+
+@pytest.mark.parametrize("command", ["run paper", "compare paper -L nodes=3,5"])
+@pytest.mark.parametrize("shares_terminal", [False, True])
+def test_a_terminal_shows_a_failure_once(command, shares_terminal, capsys, monkeypatch):
+    monkeypatch.setattr(
+        f"raftfast.cli.{command.split()[0]}.shares_terminal", lambda: shares_terminal
+    )
+    main([*command.split(), "--strategy", "uniform_ms / 3", "-n", "5"])
+    printed = capsys.readouterr()
+    assert "heartbeats come only" in printed.err
+    assert ("heartbeats come only" in " ".join(printed.out.split())) != shares_terminal
 
 
 @pytest.mark.parametrize("metric", ["mean", "p50", "detect_ms.mean", "terms.mean"])

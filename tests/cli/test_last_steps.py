@@ -87,8 +87,7 @@ def test_advice_to_add_trials_has_their_time_unless_the_sweep_is_unfinished():
     said(f"{sweep} -o part.db --shard 1/2")
     for line in "top part.db", "top part.db --where over_1s<0.01% --per election.low":
         assert "(in " not in said(line) and " -n " not in said(line)
-    assert "To add trials" in said("compare whole.db --by election.low")
-    assert "To add trials" not in said("compare part.db --by election.low")
+    assert "more trials would" not in said("compare part.db --by election.low")
 
 
 def test_the_time_of_more_trials_follows_the_pace_so_far(monkeypatch):

@@ -97,8 +97,10 @@ def test_rates_are_percentages(rate: dict[str, Any], shown: tuple[str, str]) -> 
     assert wording.percent(rate) == shown
 
 
-def test_an_unknown_end_is_a_question_mark() -> None:
-    assert wording.between([12.5, None], 1) == "12.5 to ?"
+def test_an_unknown_end_is_put_into_words() -> None:
+    assert wording.between([12.5, None], 1) == "at least 12.5"
+    assert wording.between([None, 12.5], 1, " ms") == "at most 12.5 ms"
+    assert wording.between([None, None], 1) == "unknown"
     assert wording.between(None, 1) == ""
 
 

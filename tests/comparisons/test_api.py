@@ -387,4 +387,4 @@ def test_an_undecided_row_shows_no_interval_that_excludes_zero():
     assert row.ci95[0] > 0
     assert (row.verdict, row.needs_more_trials) == ("undecided", True)
     assert row.shown_ci95[0] is row.shown_ratio_ci95[0] is None
-    assert re.search(r"p99 .* \? to [\d.]+ +needs more trials", str(result))
+    assert re.search(r"p99 .* at most [\d.]+ +needs more trials", str(result))

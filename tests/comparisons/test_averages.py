@@ -68,7 +68,7 @@ def test_many_groups_have_only_their_averages() -> None:
         report = ComparisonReport(compare_points(result, KEY), "small")
     with running_command():
         lines = table.text(report).splitlines()
-    assert "To see each of the 15 groups, use --format csv or json." in lines
+    assert "averages over 15 groups" in " ".join(lines)
     assert len(lines) < 50
 
 

@@ -159,7 +159,7 @@ def test_small_differences_do_not_add_up_to_a_defeat():
 def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
     done = run_command("compare", *words, "-n", "200")
     text = " ".join((done.stderr + done.stdout).split())
-    assert ("use raftfast rank" in text) == (warning is not None)
+    assert ("Campaigning sooner" in text) == (warning is not None)
     assert warning in text if warning else "followers can time out" not in text
 
 

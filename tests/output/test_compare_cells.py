@@ -60,7 +60,7 @@ def test_values_are_formatted_according_to_their_metric(metric, number, text):
             row("rate.multi_term", 0.1452, 0.1202, (-0.0319, -0.0181)), "-3.19 to -1.81", id="rate"
         ),
         pytest.param(row(ci95=(0.0, 0.0), value=100.0), "0", id="zero"),
-        pytest.param(row(value=None, ci95=(12.5, None)), "12.5 to ?", id="open-end"),
+        pytest.param(row(value=None, ci95=(12.5, None)), "at least 12.5", id="open-end"),
     ],
 )
 def test_differences_have_two_significant_digits(found, text):

@@ -14,9 +14,10 @@ from raftfast.comparisons.prices import Price
 from raftfast.comparisons.result import Compared, PairwiseResult, Side
 from raftfast.output.reports.benchmarks import BenchmarksReport
 from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.output.reports.comparison_summary import ComparisonSummary
 from raftfast.output.reports.elections import FilesReport
 from raftfast.output.reports.fit import FitReport
-from raftfast.output.reports.trade_offs import trade_off_section
+from raftfast.output.reports.trade_offs import RunningSection
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
@@ -108,8 +109,7 @@ def points(*rows, **more):
 def test_groups_of_points_are_counted_by_their_verdicts():
     rows = [row(verdict="higher")] * 3 + [row(more_trials=x, **OPEN) for x in (50, 1234)] + [row()]
     expected = """100 to 2,000 trials each, unpaired ... averages over 6 groups ...
-        k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups ...
-        each of the 6 groups"""
+        k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups"""
     assert_says(points(*rows, skipped=4), expected, ["g = 0"])
     assert_says(points(*[row()] * 12), "g = 11", ["too many"], width=None)
     assert_says(points(*[row()] * 13), "The 13 groups are too many", ["g = 0"], width=None)
@@ -124,14 +124,31 @@ def test_groups_of_points_are_counted_by_their_verdicts():
     ],
 )
 def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
-    ends = {"failover_ms_ci95_high": 311, "needless_per_month_ci95_high": 4.5}
+    ends = {"failover_ms_ci95_low": 299, "failover_ms_ci95_high": 311, "failover_tail_ms": 450}
+    ends |= {"needless_per_month_ci95_low": 3.9, "needless_per_month_ci95_high": 4.5}
     trade_offs = (
         Price("c", Expectation(9e4, 9e4, 0, 9e9, leaderless=1), "a"),
         Price("b", Expectation(305, 700, 4, 8000, leaderless=0.02, **ends), beaten_by[1]),
         Price("a", Expectation(300, 600, 4.2, 9000, **ends), beaten_by[0]),
     )
-    expected = f"""{finding} ... crashes 3.0 times a month ... a | 300 ms | 600 ms | 4.2 a month |
-        9 s/month | ... b | 305 ms | ... c | never | | | | dominated / ... 4 % for mean
-        failovers, 13 % for rates above 0.1 a month ... With b, 2 % of crashes"""
-    compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3)
-    assert_says([trade_off_section(compared, str)], expected, ["With a,", "With c,"])
+    expected = f"""{finding} ... With b, 2 % of crashes ... crashes 3.0 times a month ...
+        a | 300 ms | 450 ms | 600 ms | 4.2 a month | 9 s/month | ... b | 305 ms | ...
+        c | never | | | | | dominated / ... 4 % (mean) ... 13 % (rates above 0.1 a month)"""
+    compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3, by=None)
+    assert_says(
+        [RunningSection(ComparisonSummary(compared)).items()], expected, ["With a,", "With c,"]
+    )
+
+
+@pytest.mark.parametrize(
+    ("metric", "value", "expected"),
+    [
+        ("rate.censored", 0, "there are no censored trials ... never observed"),
+        ("lost_leases.mean", 0, "there are no lost leases ... never observed"),
+        ("unavailable_ms.mean", 0, "there is no unavailable time ... never observed"),
+        ("lost_leases.mean", 0.1, "there are some words lost leases ... some words"),
+    ],
+)
+def test_a_fall_to_zero_is_put_into_words(metric, value, expected):
+    fallen = replace(row(), metric=metric, value=value, verdict="lower", words="some words")
+    assert_says(points(fallen), expected)

@@ -52,7 +52,7 @@ def test_the_ends_of_intervals_stay_in_their_order():
     entry = {"mean": 20.0, "p99": 70.0, "max": 90.0, "ci95": {"mean": [10, 40], "p99": [60, None]}}
     text, page = (quantile_table({"t": entry}, x, ("mean", "p99", "max")) for x in (80, None))
     assert_says([text], "t | 20.0 | 70.0 | 90.0 / 95 % low | 10.0 | 60.0 | / 95 % high | 40.0 | -")
-    assert_says([page], "t | 20.0 (10.0 to 40.0) | 70.0 (60.0 to ?) | 90.0 /")
+    assert_says([page], "t | 20.0 (10.0 to 40.0) | 70.0 (at least 60.0) | 90.0 /")
     summary = {"seed": 7, "metrics": {"t": entry}, "rates": {"r": {"value": 2, "ci95": [1, 3]}}}
     assert statistic_rows(summary, ["seed"])[1] == [
         ["run", "seed", 7, None, None],

@@ -224,7 +224,7 @@ def draw_comparison(
         beside.set_yticks([])
         beside.spines.left.set_visible(False)
         if len(row) == 1 and row[0] is not None and row[0].verdict in ("lower", "higher"):
-            beside.set_title(f"{beside.get_title('left')}:\n{row[0].words}")
+            beside.set_title(f"{beside.get_title('left')}:\n{row[0]._shown_words}")
         if metric == metrics[-1]:
             reference = names[0] if len(names[0]) <= _REFERENCE_MAX else "the first curve"
             beside.set_xlabel(f"difference from {reference}")

@@ -6,8 +6,8 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import compress
 
-from ..._util.wording import at_least, decimals, joined, numbers
-from ...comparisons.metric_rows import Comparison
+from ..._util.wording import at_least, decimals, interval_text, joined, numbers
+from ...comparisons.metric_rows import NEVER_OBSERVED, Comparison
 from ...comparisons.metrics import (
     PAIRWISE_METRICS,
     is_rate,
@@ -90,9 +90,8 @@ def difference(row: Comparison) -> str:
     factor = 100.0 if is_rate(row.metric) else 1.0
     interval = [None if end is None else factor * end for end in row.shown_ci95]
     cells = numbers(interval, decimals([interval], digits=2, least=0), _CELL)
-    return " to ".join(
-        "?" if end is None else cell for end, cell in zip(interval, cells, strict=True)
-    )
+    low, high = (None if end is None else cell for end, cell in zip(interval, cells, strict=True))
+    return interval_text(low, high)
 
 
 def p_value(row: Comparison) -> str:
@@ -114,7 +113,7 @@ def need_correction_note(rows: Iterable[Comparison]) -> bool:
 def verdict_cell(row: Comparison, width: int | None) -> str:
     """Return the verdict as a phrase. A terminal shows only clear differences in full."""
     if row.verdict in ("lower", "higher"):
-        return Strong(row.words)
+        return Strong(row._shown_words)
     if not width:
         return row.words
     return "needs more trials" if row.needs_more_trials else row.verdict
@@ -180,6 +179,9 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
         if row.verdict in ("lower", "higher"):
             start, phrase = _clause(metric, main_time)
             phrase = phrase.format(row.words)
+            if row._shown_words == NEVER_OBSERVED:
+                start = _THERE_IS if Metric.of(metric).is_time else _THERE_ARE
+                phrase = f"no {listed([metric]).partition(' (')[0]}"
             phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
     same = [metric for metric, row in main.items() if row.verdict == "same"]

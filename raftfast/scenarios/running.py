@@ -6,7 +6,10 @@ it has elected, and its servers remember earlier heartbeats and elections.
 
 from __future__ import annotations
 
-from .faults import has_lasting_fault
+from collections.abc import Collection
+
+from .._util.wording import joined
+from .faults import has_lasting_fault, without_fault
 from .named_strategies import is_code
 from .scenario import Scenario
 from .simulated import Simulated
@@ -33,3 +36,20 @@ def depends_on_past(scenario: Simulated) -> bool:
 def has_other_faults(scenario: Scenario) -> bool:
     """Return whether the scenario has faults that a simulation with --stalls would drop."""
     return bool(scenario.scenario.event) or has_lasting_fault(scenario)
+
+
+def failover_notes(scenarios: Collection[Scenario]) -> list[str]:
+    """Return a note on each key that the trials follow, but a running cluster does not."""
+    notes = []
+    if stop_rules := {scenario.stop.on for scenario in scenarios} - {"leader", "duration"}:
+        rules = joined([f'"{rule}"' for rule in sorted(stop_rules)], "or")
+        notes.append(f"A failover ends with the election of a leader, although stop.on is {rules}.")
+    with_leader = [scenario for scenario in scenarios if scenario.cluster.leader is not None]
+    if any(without_fault(scenario).cluster.leader is not None for scenario in with_leader):
+        notes.append(
+            "In a running cluster, cluster.leader sets only the first leader, and crashes hit "
+            "whichever server was elected."
+        )
+    if any(scenario.scenario.crash_phase != "uniform" for scenario in scenarios):
+        notes.append("A running cluster ignores scenario.crash_phase.")
+    return notes

@@ -3,6 +3,11 @@
 A test fails a check only if it proves a breach, so small or noisy samples can hide a regression.
 The fallback checks run on the raw values after all tests. They are the same for every kind of
 input, and they can only add breaches.
+
+"*" = "off" waives the checks for more failures and for a doubled primary metric, but not the check
+for complete failure. If a time has no relative threshold, an absolute threshold on its p50 or mean
+can allow more than a doubling. Turning off a benchmark's only default threshold waives the check
+for a doubling. An outage of 0 counts as doubled once it fills half of the trial.
 """
 
 from __future__ import annotations

@@ -2,6 +2,10 @@
 
 Only versions that ran on the same processor are compared. A step between two such versions may
 belong to any version in between, so the steps that all processors show are then combined.
+
+The verdict compares the last version with the first version on its processor, and allows for
+earlier steps. That needs a link across each earlier change of processor. Without one, the verdict
+is undecided, and the first time is unknown.
 """
 
 from __future__ import annotations

@@ -60,6 +60,8 @@ EXPECTED = {
 
 NEEDS_SERVERS = "From a Raft binary to a gate"
 """This script changes a setting of the kernel and runs for minutes. tests/harness has its gate."""
+NEEDS_A_CLASS = "Your own strategy"
+"""A class is slow at the full number of trials. test_strategy_code.py has these commands."""
 
 
 def bash(script, folder, tools):
@@ -104,7 +106,7 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
         section = re.findall(r"^##+ (.*)", guide[: block.start()], re.M)[-1]
         if block[2] != "bash":
             assert session.update(block) == block[0]
-        elif section != NEEDS_SERVERS:
+        elif section not in (NEEDS_SERVERS, NEEDS_A_CLASS):
             done = bash(block[3], Path.cwd(), tools)
             code, output = EXPECTED[section]
             assert done.returncode == code, done.stdout + done.stderr

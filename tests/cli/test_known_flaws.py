@@ -64,3 +64,13 @@ def test_a_recommendation_states_no_flaw_of_a_loser():
         assert result.recommend().setting == {"strategy": strategies[1]}
         assert stated_flaws(str(result)) == []
         assert stated_flaws(json.dumps(result.recommend().rows())) == [FLAWS["slots"]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "keys", [{}, {"kind": "cold-start"}, {"stalls": (0, 0)}, {"stalls": (1, 1)}], ids=str
+)
+def test_a_comparison_states_the_flaw_of_its_winner_only(keys, rough_rates):
+    for other, flaws in ("2 * uniform_ms", [FLAWS["slots"]]), ("120 + 20 * server", []):
+        compared = raftfast.compare("paper", "slots", other, heartbeat=20, trials=200, **keys)
+        assert stated_flaws(str(compared)) == flaws

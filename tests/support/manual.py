@@ -26,14 +26,14 @@ INTRODUCTION = (
 MEMBERS = {
     "Scenario": "load from_dict preset replace under with_strategy value settings caveats to_toml",
     "Spec": "load from_dict point scenario",
-    "Raft": "receive on_timeout deadline_ns role term voted_for leader log",
+    "Raft": "receive on_timeout deadline_ns role leader log",
     "Result": "samples has_samples estimate summary digest censored violations worst_trial "
     "expectation extended write_samples",
     "SweepResult": "open columns rows top recommend importance plot to_pandas scenario samples "
     "status failures",
     "Compared": "sides pairs prices running rows to_dict",
     "Leaderboard": "standings winners scenario rows to_dict",
-    "Failovers": "election_ms rows summary",
+    "Failovers": "election_ms rows",
     "SuiteResult": "faults exit_code caveats rows assert_passed",
     "Verdict": "passed exit_code results breaches caveats to_dict assert_passed",
     "History": "rows",

@@ -1,6 +1,6 @@
 """Which keys of a sweep matter: five sweeps whose effects follow from a formula, and odd designs.
 
-The formulas are those of docs/background/validation.md, for n servers that all start with timeouts
+The formulas are those of validation/RESULTS.md, for n servers that all start with timeouts
 uniform over [a, a + w) and a latency of l * w.
 """
 

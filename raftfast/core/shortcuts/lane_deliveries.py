@@ -18,7 +18,6 @@ class LaneDeliveries:
     handles the lost messages that no other message follows.
 
     Attributes:
-        covers_competitors: Whether the losses between two competitors can be computed.
         lost: The number of lost messages that were found since `deliver_requests` began.
     """
 
@@ -29,13 +28,20 @@ class LaneDeliveries:
         self.pre_votes = self.pre_campaigning.ballot
         self.votes = votes
         self.servers = self.votes.servers
+        self.links = self.votes.links
         self.slots = self.servers.slots
         self.pre_vote = config.pre_vote
         self.awaits_followers = config.awaits_followers
-        self.covers_competitors = config.pre_vote and config.write == NONE
+        self.has_writes = config.write != NONE
         self.is_unsure: Mask = no_lanes()
         self.lost = every(0)
         self.next_sent_at = every(0)  # see `next_arrival`
+
+    @inline
+    def covers_competitors(self) -> bool:
+        """Return whether the losses between two competitors can be computed."""
+        # Without latency, a campaign could seem to deliver the very pre-vote that it needs.
+        return self.pre_vote and not self.has_writes and self.links.lowest_ns > 0
 
     def deliver_requests(self, competitors: int) -> None:
         """Let each lost pre-vote request arrive with the next message on its link."""
@@ -77,7 +83,9 @@ class LaneDeliveries:
                 at = self.next_arrival(competitor, slot, is_lost, self.votes.sent_at[competitor])
                 self.is_unsure |= at <= ends_at
                 is_lost = self.votes.loses_response(competitor, slot)
-                at = self.next_arrival(slot, competitor, is_lost, self.votes.asked_at[cell])
+                # A pre-vote response of the same instant was sent before the lost vote.
+                after_loss = self.votes.asked_at[cell] + 1
+                at = self.next_arrival(slot, competitor, is_lost, after_loss)
                 self.is_unsure |= at <= ends_at
 
     def check_quorums(
@@ -98,12 +106,14 @@ class LaneDeliveries:
         there = self.votes.cell(sender, to)
         back = self.votes.cell(to, sender)
         asked_at = self.pre_votes.asked_at[back]
-        # The order of a pre-vote and a vote request that are sent together is unknown.
-        self.is_unsure |= is_lost & (asked_at == self.votes.sent_at[sender]) & (asked_at < LATE)
+        # The order of a response and a vote request that are sent together is unknown.
+        campaign_at = self.votes.sent_at[sender]
+        is_tied = (asked_at == campaign_at) | (self.votes.asked_at[back] == campaign_at)
+        self.is_unsure |= is_lost & is_tied & (campaign_at < LATE)
         self.next_sent_at = pick(is_lost, LATE, -LATE)
         at = self.if_next(lost_at, self.servers.due[sender], self.pre_votes.asked_at[there], at)
         at = self.if_next(lost_at, asked_at, self.pre_votes.response_at(to, sender), at)
-        at = self.if_next(lost_at, self.votes.sent_at[sender], self.votes.asked_at[there], at)
+        at = self.if_next(lost_at, campaign_at, self.votes.asked_at[there], at)
         asked_at = self.votes.asked_at[back]
         return self.if_next(lost_at, asked_at, self.votes.response_at(to, sender), at)
 
@@ -121,10 +131,10 @@ class LaneDeliveries:
         is_unknown |= every(self.awaits_followers) > 0
         for competitor in range(competitors):
             # A link between two competitors carries both requests and responses.
-            if not self.covers_competitors:
+            if not self.covers_competitors():
                 is_unknown |= self.votes.misses_a_competitor(competitors, competitor)
             if self.pre_vote:
-                if not self.covers_competitors:
+                if not self.covers_competitors():
                     is_unknown |= self.pre_votes.misses_a_competitor(competitors, competitor)
                 for slot in range(self.slots):
                     cell = self.votes.cell(competitor, slot)

@@ -51,8 +51,7 @@ def test_python_and_the_command_describe_measured_times_identically(capsys, word
     assert main(["compare", *words.split(), *flags]) == 0
     compared = pickle.loads(pickle.dumps(compare(*words.split(), **options)))
     printed = capsys.readouterr().out.removesuffix("\n")
-    hint = "\nFor the details of one benchmark, add --column NAME."  # Python shows no hints.
-    assert str(compared) == printed.removesuffix(hint)
+    assert str(compared) == printed
     assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)
 
 

@@ -118,8 +118,8 @@ def test_groups_of_points_are_counted_by_their_verdicts():
 @pytest.mark.parametrize(
     ("beaten_by", "finding"),
     [
-        (("b", None), "b has nearly the fastest failover, and no other has fewer needless"),
-        ((None, "a"), "a has the fastest failover, and no other has noticeably fewer needless"),
+        (("b", None), "b offers the best trade-off"),
+        ((None, "a"), "a offers the best trade-off"),
         ((None, None), "a fails over sooner, but b has fewer needless elections."),
     ],
 )

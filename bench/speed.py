@@ -118,7 +118,8 @@ def table(workloads: Mapping[str, Workload], gate: Gate, subject: str | None = N
 
 def save_tables(workloads: Mapping[str, Workload], gate: Gate, rounds: int) -> None:
     """Replace each table of the documents."""
-    how = f"Medians of {rounds} rounds on one core of {_processor()}, in {time.strftime('%B %Y')}:"
+    machine = f"{_processor()} (vector path {engine.vector_path()})"
+    how = f"Medians of {rounds} rounds on one core of {machine}, in {time.strftime('%B %Y')}:"
     for subject in SUBJECTS:
         lines = [f"<!-- by bench/speed.py: {subject} -->"]
         document = DOCUMENT if subject == "overview" else RESULTS
@@ -140,7 +141,7 @@ def headline(seconds: Mapping[str, float]) -> str:
         "configurations, 10,000 crashes each |\n"
         f"| Speed against other simulators | {rounded(seconds[IN_C] / first)} times as fast as "
         f"a scalar event loop in C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
-        "| Speed of the state machine alone, without vector shortcuts | "
+        "| Speed of the state machine, without vector shortcuts | "
         f"{rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as slow as that C program |\n"
         "| Speed without a C compiler | Same trials, "
         f"{rounded(seconds[INTERPRETED] / first)} times slower "
@@ -166,10 +167,10 @@ def draw(rates: Mapping[str, float]) -> None:
 
 
 def _processor() -> str:
-    """The name of the processor, if the system reports it, and the vector path that lanes take."""
+    """The name of the processor, if the system reports it."""
     facts = Path("/proc/cpuinfo")
     name = re.search(r"model name\s*: (.+)", facts.read_text("utf-8")) if facts.exists() else None
-    return f"{name[1] if name else platform.machine()} (vector path {engine.vector_path()})"
+    return name[1] if name else platform.machine()
 
 
 def main() -> None:

@@ -10,7 +10,7 @@ from .._util.error_messages import Origin, hint
 from .._util.toml import file_text, inline
 from .named_strategies import NamedStrategy, all_strategies
 from .preset import packaged_toml
-from .scenario import toml_sections
+from .schema import toml_sections
 
 _LONG = re.compile(r"\b\d{5,}\b")
 _IGNORED = re.compile(r"[\s\"']")

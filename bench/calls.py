@@ -25,8 +25,11 @@ MEAN_MS = 180.8
 """The mean time to a first leader. All programs share one model, so each must reproduce it."""
 
 _SWEEP = """
-import multiprocessing, os, sys, time
-import raftfast.cli.sweep, raftfast.output.reports.sweep, raftfast.sweeps.runner
+import contextlib, importlib, multiprocessing, os, sys, time
+import raftfast.sweeps.runner
+for name in "cli.commands.sweep cli.sweep output.reports.sweep.report output.reports.sweep".split():
+    with contextlib.suppress(ImportError):  # Earlier commits have the shorter paths.
+        importlib.import_module(f"raftfast.{name}")
 from raftfast.__main__ import main
 multiprocessing.set_start_method("fork")  # The time of a fork server's children would not count.
 began_s = time.process_time()

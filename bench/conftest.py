@@ -13,7 +13,7 @@ from bench.processes import BenchError
 from bench.suite import ALL
 from raftfast import RaftfastError, engine
 from raftfast.output.formats.table import text
-from raftfast.output.reports.benchmark_table import BenchmarkRow, benchmark_table
+from raftfast.output.reports.compare.benchmark_table import BenchmarkRow, benchmark_table
 from raftfast.output.reports.document import Listing
 from raftfast.statistics.benchmark_runs import TOLERANCE
 

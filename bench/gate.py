@@ -9,7 +9,7 @@ from bench.commits import build_commit
 from bench.timing import Version, add_run
 from bench.workloads import Workload
 from raftfast._util.wording import counted
-from raftfast.output.reports.benchmark_table import BenchmarkRow
+from raftfast.output.reports.compare.benchmark_table import BenchmarkRow
 from raftfast.readers.run_summary import RunSummary
 from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunChange, judge_change
 

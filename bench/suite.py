@@ -20,7 +20,9 @@ from bench.workloads import (
     Workload,
     sweeps,
 )
-from raftfast.scenarios import builtin, preset, strategy_catalog
+from raftfast.scenarios import preset
+from raftfast.scenarios.faults import builtin
+from raftfast.scenarios.strategies import strategy_catalog
 
 ETCD = {"preset": "etcd-3.5"}
 _CRASH = {"scenario.kind": "leader-crash"}

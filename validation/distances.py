@@ -14,7 +14,11 @@ from typing import Any
 import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from raftfast.comparisons.fit import MeasuredComparison, compare_measured, read_measured
+from raftfast.comparisons.measurements.fit import (
+    MeasuredComparison,
+    compare_measured,
+    read_measured,
+)
 from validation.simulated import after_crashes
 
 MEASURED = Path(__file__).resolve().parents[1] / "tests" / "data" / "measured"

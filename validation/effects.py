@@ -12,7 +12,7 @@ import sys
 from typing import Any
 
 import raftfast
-from raftfast.sweeps.analysis.effect_grid import Effect
+from raftfast.sweeps.analysis.effects.effect_grid import Effect
 
 CRASH = {"do": "crash", "who": "leader", "every_ms": 120_000, "for_ms": 5000}
 CRASHES = raftfast.Scenario.of("etcd", kind="steady", event=[CRASH], duration_ms=300_000)

@@ -24,7 +24,7 @@ import numpy as np
 
 import raftfast
 from raftfast.cli.option_types import lengths_ms
-from raftfast.comparisons.fit import compare_measured
+from raftfast.comparisons.measurements.fit import compare_measured
 from raftfast.harness import system
 
 if __package__ in (None, ""):

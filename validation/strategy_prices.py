@@ -1,6 +1,6 @@
 """Simulates the trade-off of each entry of `raftfast strategies`, and writes the table it shows.
 
-    python validation/strategy_prices.py > raftfast/scenarios/strategy_prices.toml
+    python validation/strategy_prices.py > raftfast/scenarios/strategies/strategy_prices.toml
 
 All entries have the same five servers, timeouts and stalls, so that only the strategies differ.
 """
@@ -15,7 +15,7 @@ from raftfast import Scenario
 from raftfast.runs.long_run.precision import ROUGH
 from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
-from raftfast.scenarios import strategy_catalog
+from raftfast.scenarios.strategies import strategy_catalog
 
 HEAD = """\
 # What strategies cost, by validation/strategy_prices.py: the mean time to a new leader after a

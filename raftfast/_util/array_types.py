@@ -1,4 +1,4 @@
-"""Type aliases for numpy arrays, kept out of aliases.py because numpy is slow to import."""
+"""Type aliases for numpy arrays, kept out of type_aliases.py because numpy is slow to import."""
 
 from __future__ import annotations
 

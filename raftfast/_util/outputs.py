@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from ..errors import InputError
-from .aliases import FilePath
+from .type_aliases import FilePath
 
 _outputs: ContextVar[tuple[tuple[str, FilePath], ...]] = ContextVar("outputs", default=())
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 
-from .aliases import Progress
+from .type_aliases import Progress
 
 
 class DetailedProgress(ABC):

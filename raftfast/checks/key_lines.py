@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from .._util.error_messages import show
 from .._util.files import read_text
 from ..errors import InputError
-from ..scenarios.given import SETTINGS
 from ..scenarios.schema import dotted
-from ..scenarios.settings import whole_key
+from ..scenarios.systems.settings import whole_key
+from ..scenarios.values.user_values import SETTINGS
 from ..statistics.metric import full_metric
 
 if TYPE_CHECKING:

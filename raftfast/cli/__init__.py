@@ -60,9 +60,9 @@ class _Group(click.Group):
         if cmd_name not in _COMMANDS:
             return None
         if cmd_name in ("status", "top", "export", "merge"):
-            command = getattr(importlib.import_module(".results", __name__), cmd_name)
+            command = getattr(importlib.import_module(".commands.results", __name__), cmd_name)
         else:
-            command = importlib.import_module(f".{cmd_name}", __name__).command
+            command = importlib.import_module(f".commands.{cmd_name}", __name__).command
         return complete_files(accept_quiet(command))
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

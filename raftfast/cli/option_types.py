@@ -146,8 +146,8 @@ def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
     if not text.lstrip().startswith("{"):
         return lengths_ms(text)
     from .._util.error_messages import Origin
-    from ..scenarios.distributions import parse as parse_distribution
-    from ..scenarios.layers import from_overrides
+    from ..scenarios.loading.layers import from_overrides
+    from ..scenarios.values.distributions import parse as parse_distribution
 
     try:
         (layer,) = from_overrides([f"{_TIME_DISTRIBUTION_KEY}={text}"])

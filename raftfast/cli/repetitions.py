@@ -41,7 +41,7 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
 
 
 def _repeated_keys(overrides: Sequence[str]) -> list[str]:
-    from ..scenarios.settings import whole_key
+    from ..scenarios.systems.settings import whole_key
 
     keys = []
     for text in overrides:

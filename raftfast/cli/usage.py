@@ -139,9 +139,9 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
 def _matching_override(option: str, argv: Sequence[str]) -> str | None:
     """Return KEY=VALUE for the setting or the scenario key that an option's name abbreviates."""
     from ..scenarios import preset
+    from ..scenarios.keys.short_keys import resolve_key
     from ..scenarios.schema import KEYS
-    from ..scenarios.settings import known, without_preset
-    from ..scenarios.short_keys import resolve_key
+    from ..scenarios.systems.settings import known, without_preset
 
     name = option.lstrip("-")
     if name in known():

@@ -16,7 +16,7 @@ import numpy as np
 from .config import LaneConfig
 from .constants import LANE_BLOCK
 from .primitives.array_vectors import functions
-from .shortcuts.lanes import Lanes
+from .shortcuts.lanes.lanes import Lanes
 
 WIDE_TRIALS_MIN = 128  # Fewer trials are computed faster one at a time.
 HISTOGRAM_WIDTH = 64  # Histograms also loop over the lanes, so wider vectors would be slower.

@@ -10,14 +10,14 @@ from typing import Any, Literal, overload
 
 import msgspec
 
-from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments
 from .._util.error_messages import reject_arguments
 from .._util.outputs import declared_output
 from .._util.printable import as_argument
+from .._util.type_aliases import FilePath, Progress
 from ..checks.thresholds import parse_threshold_table, read_measured, reject_minimum
-from ..comparisons.election_rows import compare_benchmarks, has_overall_verdicts
 from ..comparisons.failovers import Failovers
+from ..comparisons.measurements.election_rows import compare_benchmarks, has_overall_verdicts
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
 from ..errors import InputError, Interrupted, RunError

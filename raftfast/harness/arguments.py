@@ -10,8 +10,8 @@ from typing import Any
 
 import msgspec
 
-from .._util.aliases import FilePath
 from .._util.error_messages import Origin
+from .._util.type_aliases import FilePath
 from .._util.units import MS_MAX
 from ..comparisons.api import looks
 from ..errors import InputError

@@ -10,6 +10,7 @@ import numpy as np
 from .._util.wording import counted, decimals, duration, joined, percent
 from ..comparisons.elections import CENSORED, further_column
 from ..comparisons.failovers import Failovers
+from ..output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
 from ..output.reports.document import (
     Chart,
     Document,
@@ -19,7 +20,6 @@ from ..output.reports.document import (
     Strong,
     Table,
 )
-from ..output.reports.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
 from ..output.reports.run import quantile_table, statistic_rows
 from ..readers.method import LEADER_CHANGED, RESTARTS
 from ..statistics.intervals import PERCENTILES

@@ -12,8 +12,8 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from .._util.aliases import Progress
 from .._util.interrupts import POLL_S, Background
+from .._util.type_aliases import Progress
 from ..comparisons.failovers import Failover, Failovers
 from ..errors import RunError
 from ..readers.method import Method

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from .._util.aliases import FilePath, Progress
+from .._util.type_aliases import FilePath, Progress
 from ..comparisons.elections import CENSORED
 from ..errors import RunError
 from ..readers.method import CUTS

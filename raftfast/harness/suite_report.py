@@ -9,9 +9,9 @@ from .._util.command_lines import command_line
 from .._util.wording import counted, joined
 from ..comparisons.elections import CENSORED, CHANGES, INCIDENT_RATES, applies_to
 from ..comparisons.failovers import Failovers
+from ..output.reports.compare.elections import defects
 from ..output.reports.descriptions import shell
 from ..output.reports.document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
-from ..output.reports.elections import defects
 from ..version import VERSION
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult

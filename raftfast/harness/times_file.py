@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from .._util.aliases import FilePath
 from .._util.csv_text import csv_text
 from .._util.printable import in_line
+from .._util.type_aliases import FilePath
 from ..comparisons.failovers import Failover, Failovers
 from ..errors import InputError, RunError
 from ..readers.method import VARIANT, header_comments

@@ -12,7 +12,7 @@ import msgspec
 
 from .._util.displayed import Displayed
 from ..checks import runner
-from ..checks.baseline import Baseline
+from ..checks.baselines.baseline import Baseline
 from ..checks.check_run import CheckRun
 from ..checks.checklist import Checklist
 from ..checks.result import CheckResult

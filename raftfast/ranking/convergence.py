@@ -28,10 +28,10 @@ from .._util.wording import counted, duration, joined
 from ..core.config import EngineConfig
 from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
-from ..scenarios.formulas import names_in
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Cluster
 from ..scenarios.simulated import Simulated
+from ..scenarios.strategies.formulas import names_in
 from ..statistics.columns import COLUMNS
 
 Item = TypeVar("Item", int, tuple[int, int])

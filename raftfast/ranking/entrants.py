@@ -8,12 +8,12 @@ from dataclasses import dataclass
 
 from .._util.error_messages import Origin
 from ..errors import InputError, Notice
-from ..scenarios import named_strategies
-from ..scenarios.formulas import names_in
-from ..scenarios.keywords import as_parameter
+from ..scenarios.keys.short_keys import full_key
+from ..scenarios.loading.keywords import as_parameter
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import PARAMETERS
-from ..scenarios.short_keys import full_key
+from ..scenarios.strategies import named_strategies
+from ..scenarios.strategies.formulas import names_in
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)

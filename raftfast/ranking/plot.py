@@ -5,7 +5,7 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from ..output.plots.many_sides import Row, draw_many_sides
-from ..scenarios.named_strategies import all_strategies
+from ..scenarios.strategies.named_strategies import all_strategies
 from ..statistics.estimate import Estimate
 from .result import Leaderboard, Standing
 

@@ -8,8 +8,8 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 from typing import Any, TypeVar
 
 from .._util import cores
-from .._util.aliases import Progress
 from .._util.processes import Returned, Task, submitter
+from .._util.type_aliases import Progress
 
 Found = TypeVar("Found")
 

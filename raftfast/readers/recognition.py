@@ -9,13 +9,13 @@ from typing import TypeVar
 
 from .._util.error_messages import Origin
 from ..errors import InputError
-from . import benchmarks
-from .benchmark_output import Output
-from .go_benchmarks import read_go_events
-from .json_tables import decode, json_tables
-from .tables import TextTable, split_table
+from .benchmarks import formats as benchmarks
+from .benchmarks.go import read_go_events
+from .benchmarks.tool_output import Output
+from .tables.json_tables import decode, json_tables
+from .tables.text_tables import TextTable, split_table
+from .tables.workbooks import is_workbook, sheets
 from .text_files import TextFile, load, locate
-from .workbooks import is_workbook, sheets
 
 _Result = TypeVar("_Result")
 

@@ -26,7 +26,16 @@ from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
 from ..errors import InputError, Notice
 from . import fio
-from .cells import (
+from .columns.ambiguities import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
+from .columns.headings import ChosenColumn, Wanted, column_names, non_time_reason
+from .columns.other_columns import cells_with_units, check_individual_times, check_no_clock
+from .columns.outcomes import Outcomes, as_option
+from .columns.summary_rows import sample_rows
+from .columns.table_choice import add_outer_cells, choose_table
+from .method import Method, methods_in
+from .reading import Reading, announce
+from .recognition import tables_in
+from .tables.cells import (
     EMPTY,
     FAILURE,
     NEVER,
@@ -39,16 +48,7 @@ from .cells import (
     named_unit,
     rough_times_ms,
 )
-from .column_ambiguities import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
-from .headings import ChosenColumn, Wanted, column_names, non_time_reason
-from .method import Method, methods_in
-from .other_columns import cells_with_units, check_individual_times, check_no_clock
-from .outcomes import Outcomes, as_option
-from .reading import Reading, announce
-from .recognition import tables_in
-from .summary_rows import sample_rows
-from .table_choice import add_outer_cells, choose_table
-from .tables import Row, TextTable
+from .tables.text_tables import Row, TextTable
 from .text_files import TextFile, load, locate, read_beginning
 
 _MS_MIN = 20.0

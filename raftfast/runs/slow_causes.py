@@ -7,11 +7,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..errors import RaftfastError
-from ..scenarios.distributions import median_ms
 from ..scenarios.scenario import Scenario
+from ..scenarios.values.distributions import median_ms
 from ..statistics.columns import BLOCK
 from .engine_config import engine_config
-from .obstacles import Obstacle, Suspect, find_obstacle, skips_heartbeats, strategy_suspect
+from .shortcut_obstacles import Obstacle, Suspect, find_obstacle, skips_heartbeats, strategy_suspect
 from .trial_time import time_trials
 
 TIMED_MAX = 12

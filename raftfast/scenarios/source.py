@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import builtin, preset as presets
+from . import preset as presets
+from .faults import builtin
 
 if TYPE_CHECKING:
     from .description import Description

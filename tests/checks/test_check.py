@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.checks.baseline import Baseline
+from raftfast.checks.baselines.baseline import Baseline
 
 from ..support.checks import LAN, Folder
 from ..support.command import ROOT, environment, raftfast
@@ -316,12 +316,12 @@ def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
 def test_other_seeds_raise_few_false_alarms() -> None:
     """In 50 comparisons of a scenario with itself, the strictest threshold, no change of any
     metric, is breached at most 7 times: 5 % are 2.5, and 3 standard errors are 4.6."""
+    from raftfast.checks.baselines.record import Record
+    from raftfast.checks.baselines.throughput import Throughput
     from raftfast.checks.checklist import ChecklistEntry
-    from raftfast.checks.evaluate import Evaluation
-    from raftfast.checks.power import AlarmBudget
-    from raftfast.checks.record import Record
+    from raftfast.checks.evaluation.power import AlarmBudget
+    from raftfast.checks.evaluation.scenarios import Evaluation
     from raftfast.checks.thresholds import read
-    from raftfast.checks.throughput import Throughput
 
     (thresholds,) = read({"*": "+-0%"}, None).values()
     scenario = Scenario.preset("paper")

@@ -18,13 +18,13 @@ from click import Context
 
 from raftfast import Scenario, run
 from raftfast.checks import checklist, key_lines
+from raftfast.checks.baselines.record import Record, changes
+from raftfast.checks.baselines.throughput import Throughput
 from raftfast.checks.checklist import Checklist
-from raftfast.checks.record import Record, changes
-from raftfast.checks.throughput import Throughput
 from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
-from raftfast.output.reports.annotations import ANNOTATIONS_MAX, describe_changes
-from raftfast.scenarios.settings import known
+from raftfast.output.reports.check.annotations import ANNOTATIONS_MAX, describe_changes
+from raftfast.scenarios.systems.settings import known
 
 from ..support.checks import LAN, Folder
 from ..support.command import raftfast as run_command

@@ -15,9 +15,14 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.checks.evaluate import Evaluation
+from raftfast.checks.baselines.throughput import (
+    Meter,
+    Throughput,
+    _reference_work,
+    throughput_result,
+)
+from raftfast.checks.evaluation.scenarios import Evaluation
 from raftfast.checks.result import change_text
-from raftfast.checks.throughput import Meter, Throughput, _reference_work, throughput_result
 from raftfast.comparisons.metrics import OPT_IN_COLUMNS
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.runs.worker import Worker
@@ -116,7 +121,7 @@ def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:
 
 
 def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftfast.checks.throughput.TURN_S", 1e-3)
+    monkeypatch.setattr("raftfast.checks.baselines.throughput.TURN_S", 1e-3)
     monkeypatch.setattr(Meter, "_run", lambda _, trials: 1e-6 * trials)
     meter = Meter(Scenario.preset("paper"), 64)
     first = meter.measure()
@@ -128,7 +133,7 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_throughput_is_the_median_turn_with_an_interval_of_order_statistics(monkeypatch):
-    monkeypatch.setattr("raftfast.checks.throughput._timed", lambda _: 0.5)
+    monkeypatch.setattr("raftfast.checks.baselines.throughput._timed", lambda _: 0.5)
     monkeypatch.setattr(Meter, "_run", lambda *_: 0.01)
     meter = Meter(Scenario.preset("paper"), 2)
     turns_s = iter(1 / np.arange(1, 34))

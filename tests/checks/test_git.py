@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast.checks import git
-from raftfast.checks.stored_runs import in_numeric_order
+from raftfast.checks.baselines import git
+from raftfast.checks.history.stored_runs import in_numeric_order
 
 from ..support.benchmark_files import TOOLS, write_run
 from ..support.command import raftfast as command

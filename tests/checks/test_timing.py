@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftfast.checks import runner
-from raftfast.checks.throughput import Throughput
+from raftfast.checks.baselines.throughput import Throughput
 
 from ..support.checks import LAN, Folder
 

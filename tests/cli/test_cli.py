@@ -127,7 +127,10 @@ BAD_INPUT = {
     "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
     "preset as a file": (["run", "etcd-3,5"], "no such file; did you mean --preset etcd-3.5"),
     "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "sweep file; use raft"),
-    "checks": (["run", str(ROOT / "raftfast/checks/checklist.toml")], "raftfast check FILE"),
+    "checks": (
+        ["run", str(ROOT / "raftfast/checks/templates/checklist.toml")],
+        "raftfast check FILE",
+    ),
     "trace": (["trace", "--trial", "0", "-p", "network.loss=x"], "network.loss"),
     "live": (["live", "--for", "1", "-p", "timeouts.tick_ms=10"], "timeouts.tick_ms"),
     "presets": (["presets", "papre"], "did you mean paper"),

@@ -6,7 +6,7 @@ import pytest
 
 import raftfast as package
 from raftfast import InputError, Scenario
-from raftfast.scenarios import settings
+from raftfast.scenarios.systems import settings
 from tests.support.command import raftfast
 
 

@@ -6,7 +6,7 @@ import re
 import pytest
 
 import raftfast
-from raftfast.scenarios.named_strategies import all_strategies
+from raftfast.scenarios.strategies.named_strategies import all_strategies
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as run_command

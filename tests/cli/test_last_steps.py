@@ -6,8 +6,8 @@ import pytest
 
 import raftfast
 from raftfast._util.pace import Pace
-from raftfast.scenarios.layers import parse_value
-from raftfast.scenarios.notation import as_typed, in_numbers
+from raftfast.scenarios.keys.notation import as_typed, in_numbers
+from raftfast.scenarios.loading.layers import parse_value
 
 from ..support.command import raftfast as command
 

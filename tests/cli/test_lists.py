@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 
 from raftfast import InputError, Scenario
-from raftfast.scenarios import named_strategies, preset, strategy_catalog
+from raftfast.scenarios import preset
+from raftfast.scenarios.strategies import named_strategies, strategy_catalog
 
 from ..support.command import raftfast
 

@@ -19,7 +19,10 @@ DAYS = 365.25 / 12
 STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"
 TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "comparisons.api.compare", "ranking.api.rank"
-POINTS, TOP = "comparisons.sweep_points.compare_points", "sweeps.analysis.best_points.best_points"
+POINTS, TOP = (
+    "comparisons.simulations.sweep_points.compare_points",
+    "sweeps.analysis.best_points.best_points",
+)
 READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
 MEASURE = "harness.api.measure"
 
@@ -107,13 +110,15 @@ CALLS = [
     (POINTS, "compare r.db --by cluster.nodes --format csv", {"only_shown": False}),
     (READ, "compare a.csv b.csv --column 2 --unit US --per host",
      {"paths": ["a.csv", "b.csv"], "column": "2", "unit_ms": 0.001, "per": "host"}),
-    ("comparisons.files.compare_benchmarks",
+    ("comparisons.measurements.files.compare_benchmarks",
      "compare b.csv a.csv --band 4 --metrics election_ms.p99",
      {"references": ["b.csv"], "band": 0.04, "metrics": ["election_ms.p99"]}),
     (COMPARE, "compare a.csv paper -n 9 -s 4 -j 3", {"trials": 9, "seed": 4, "jobs": 3}),
-    ("comparisons.best_fit.compare_measured", "compare a.csv paper -n 2 -p stop.limit_ms=7s",
+    ("comparisons.measurements.best_fit.compare_measured",
+     "compare a.csv paper -n 2 -p stop.limit_ms=7s",
      {"limit_ms": 7000}),
-    ("comparisons.best_fit.explain", "compare a.csv paper -n 50 -j 2 -p measured.delay_ms=1.5s",
+    ("comparisons.measurements.best_fit.explain",
+     "compare a.csv paper -n 50 -j 2 -p measured.delay_ms=1.5s",
      {"delay_ms": 1500, "is_size_known": True, "jobs": 2}),
     (SWEEP, "sweep -L cluster.nodes=3,5",
      {"path": None, "executor": "processes", "samples": False, "fail_fast": False, "stalls": None,
@@ -129,14 +134,16 @@ CALLS = [
       "per": ["e", "f"], "frontier": "g"}),
     ("sweeps.analysis.recommender.recommend", "top r.db --over a,b --by c --where d --largest",
      {"over": ["a", "b"], "by": "c", "where": ("d",), "largest": True}),
-    ("cli.results.write_rows", "export r.db -o x.JSONL -c 'trials, digest,trials' --where a",
+    ("cli.commands.results.write_rows",
+     "export r.db -o x.JSONL -c 'trials, digest,trials' --where a",
      {"form": "jsonl", "columns": ["trials", "digest"], "where": ("a",)}),
-    ("cli.results.write_rows", "export r.db -o x.csv --format md", {"form": "md", "columns": []}),
+    ("cli.commands.results.write_rows",
+     "export r.db -o x.csv --format md", {"form": "md", "columns": []}),
     ("checks.checklist.Checklist.load", "check -n 9 -s 4 --measured a.csv",
      {"trials": 9, "seed": 4, "is_measured": True}),
     (CHECK, "check --save b.json -j 3",
      {"baseline": None, "jobs": 3, "allow_changed": False, "allow_missing": False}),
-    ("checks.history_api.history",
+    ("checks.history.api.history",
      "history b a --metrics 'x, y,' --checks c.toml --column 2 --unit seconds --per host",
      {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2",
       "unit": "seconds", "per": "host"}),

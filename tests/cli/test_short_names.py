@@ -8,9 +8,10 @@ import pytest
 
 import raftfast as api
 from raftfast.comparisons.elections import CHANGES, INCIDENT_RATES
-from raftfast.scenarios import preset, settings
+from raftfast.scenarios import preset
+from raftfast.scenarios.keys.short_keys import full_key
 from raftfast.scenarios.schema import KEYS
-from raftfast.scenarios.short_keys import full_key
+from raftfast.scenarios.systems import settings
 from raftfast.statistics.histograms.rows import RATES
 from raftfast.statistics.metric import full_metric
 from tests.support.command import ROOT, raftfast

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from raftfast.output.formats.table import text
-from raftfast.output.reports.best_points import sections
 from raftfast.output.reports.descriptions import WIDTH
 from raftfast.output.reports.document import Document, Report
-from raftfast.output.reports.sweep_facts import facts
+from raftfast.output.reports.sweep.best_points import sections
+from raftfast.output.reports.sweep.facts import facts
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, best_points
 from raftfast.sweeps.runner import sweep
 

@@ -11,7 +11,8 @@ import pytest
 import raftfast
 from raftfast import InputError, Notice, Scenario, Spec
 from raftfast.cli import raftfast as commands, repetitions
-from raftfast.scenarios import preset, settings
+from raftfast.scenarios import preset
+from raftfast.scenarios.systems import settings
 from raftfast.sweeps.specs.axes import read_axes
 
 from ..support.command import raftfast as command

@@ -7,9 +7,6 @@ import pytest
 import scipy.stats
 
 import raftfast
-from raftfast.comparisons.election_differences import election_difference
-from raftfast.comparisons.election_files import joined_elections
-from raftfast.comparisons.election_rows import compare_benchmarks, has_overall_verdicts
 from raftfast.comparisons.elections import (
     CENSORED,
     Elections,
@@ -18,9 +15,12 @@ from raftfast.comparisons.elections import (
     elections,
 )
 from raftfast.comparisons.failovers import Failover, Failovers
-from raftfast.comparisons.fit import compare_measured
-from raftfast.readers.election_times import ElectionTimes
+from raftfast.comparisons.measurements.election_differences import election_difference
+from raftfast.comparisons.measurements.election_files import joined_elections
+from raftfast.comparisons.measurements.election_rows import compare_benchmarks, has_overall_verdicts
+from raftfast.comparisons.measurements.fit import compare_measured
 from raftfast.readers.method import UNSTATED, Method
+from raftfast.readers.times.election_times import ElectionTimes
 from raftfast.statistics.corrections import CORRECTIONS
 
 INF = math.inf

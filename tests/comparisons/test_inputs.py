@@ -13,17 +13,17 @@ import pytest
 from raftfast import Failovers, InputError, Notice, Scenario, compare, run
 from raftfast.cli import main
 from raftfast.comparisons.failovers import Failover
-from raftfast.comparisons.misfit import explain
-from raftfast.comparisons.strategies import is_strategy
+from raftfast.comparisons.measurements.misfit import explain
+from raftfast.comparisons.simulations.strategies import is_strategy
 from raftfast.readers.method import Method
 from raftfast.scenarios import preset
-from raftfast.scenarios.named_strategies import all_strategies
+from raftfast.scenarios.strategies.named_strategies import all_strategies
 
 
 @pytest.fixture(autouse=True)
 def files(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: None)
     for name, ms in (("a.csv", 200), ("b.csv", 400)):
         rows = (f"{3 + i % 2 * 2},{ms + i % 2 * 90 + i},{'xy'[i > 37]}\n" for i in range(40))
         Path(name).write_text("nodes,took,mark\n" + "".join(rows), "utf-8")
@@ -137,7 +137,7 @@ def test_measured_times_are_plotted_beside_their_simulations():
 
 @pytest.mark.slow
 def test_the_search_for_a_misfit_shows_its_own_progress(monkeypatch, capsys):
-    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", explain)
+    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", explain)
     options = ["--column=took", "--per=none", "-n50", "--progress=plain"]
     assert main(["compare", "b.csv", "paper", *options]) == 0
     assert re.search(r"50 trials in .*\n.* 3 kinds of change in", capsys.readouterr().err)

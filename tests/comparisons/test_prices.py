@@ -12,7 +12,7 @@ import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
 from raftfast.comparisons.prices import _dominators, dominates
-from raftfast.scenarios import strategy_catalog
+from raftfast.scenarios.strategies import strategy_catalog
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as run_command

@@ -5,7 +5,7 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.scenarios.corrections import behaviour_corrections
+from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 
 from ..support import shortcuts
 

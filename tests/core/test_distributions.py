@@ -11,7 +11,7 @@ from raftfast import engine as engines
 from raftfast.core import constants
 from raftfast.core.primitives.functions import random_key
 from raftfast.runs.distribution_table import DistributionTable
-from raftfast.scenarios.distributions import Distribution
+from raftfast.scenarios.values.distributions import Distribution
 
 SAMPLES = 20_000
 NS = 1e6

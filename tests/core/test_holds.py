@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from raftfast import Scenario, run, trace
-from raftfast.scenarios.corrections import behaviour_corrections
+from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 
 from ..support import held as model
 from ..support.examples import seeds

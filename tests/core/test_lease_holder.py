@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.scenarios.clients import LEASES
+from raftfast.scenarios.values.clients import LEASES
 from validation.lease_holders import compare
 
 from ..support.checks import LAN, Folder

@@ -12,7 +12,8 @@ import pytest
 import raftfast
 from raftfast.core.constants import ON_NEW_TERM
 from raftfast.runs.engine_config import engine_config
-from raftfast.scenarios import fault_events, preset, schema
+from raftfast.scenarios import preset, schema
+from raftfast.scenarios.faults import fault_events
 
 from ..support import shortcuts
 from ..support.examples import seeds

@@ -9,7 +9,7 @@ import raftfast
 from raftfast import Scenario, engine as engines
 from raftfast.core import constants
 from raftfast.core.config import StrategyConfig, VotingConfig
-from raftfast.scenarios.timer_policies import policy
+from raftfast.scenarios.values.timer_policies import policy
 
 TRIALS = 100_000
 

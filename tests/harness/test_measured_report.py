@@ -9,8 +9,8 @@ import pytest
 
 import raftfast
 from raftfast.comparisons.metric_rows import Comparison
-from raftfast.output.reports.benchmarks import BenchmarksReport
-from raftfast.output.reports.elections import FilesReport
+from raftfast.output.reports.compare.benchmarks import BenchmarksReport
+from raftfast.output.reports.compare.elections import FilesReport
 
 
 def row(metric, reference, value, low, high, verdict, more=None):

@@ -6,18 +6,18 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.comparisons.best_fit import Fit, FittedScenario
 from raftfast.comparisons.elections import CENSORED, CHANGES, Elections
-from raftfast.comparisons.fit import MeasuredComparison, MeasuredQuantile
-from raftfast.comparisons.misfit import Explanation
+from raftfast.comparisons.measurements.best_fit import Fit, FittedScenario
+from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
+from raftfast.comparisons.measurements.misfit import Explanation
 from raftfast.comparisons.prices import Price
 from raftfast.comparisons.result import Compared, PairwiseResult, Side
-from raftfast.output.reports.benchmarks import BenchmarksReport
-from raftfast.output.reports.comparison import ComparisonReport
-from raftfast.output.reports.comparison_summary import ComparisonSummary
-from raftfast.output.reports.elections import FilesReport
-from raftfast.output.reports.fit import FitReport
-from raftfast.output.reports.trade_offs import RunningSection
+from raftfast.output.reports.compare.benchmarks import BenchmarksReport
+from raftfast.output.reports.compare.elections import FilesReport
+from raftfast.output.reports.compare.fit import FitReport
+from raftfast.output.reports.compare.report import ComparisonReport
+from raftfast.output.reports.compare.summary import ComparisonSummary
+from raftfast.output.reports.compare.trade_offs import RunningSection
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample

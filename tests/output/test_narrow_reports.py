@@ -13,9 +13,9 @@ from raftfast._util.wording import shorten
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.pages.notebook import report
-from raftfast.output.reports.best_points import BestPointsReport
 from raftfast.output.reports.document import Hint, Listing, Table
-from raftfast.output.reports.sweep import SweepReport
+from raftfast.output.reports.sweep.best_points import BestPointsReport
+from raftfast.output.reports.sweep.report import SweepReport
 from raftfast.sweeps.analysis.best_points import best_points
 
 from ..support.examples import examples

@@ -149,7 +149,7 @@ def test_an_html_report_has_the_finding_the_scenario_and_the_command(tmp_path: P
 def test_an_html_report_of_many_points_lists_the_best_points(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
+    monkeypatch.setattr("raftfast.output.reports.sweep.report._ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     first, effects, points, *_ = text.split("<h2>")
     assert "<h1>The p99 election time ranges from " in first and "<svg" in first

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raftfast.output.reports.configuration_names import slowdown_text
+from raftfast.output.reports.sweep.configuration_names import slowdown_text
 
 
 @pytest.mark.parametrize(

@@ -6,10 +6,10 @@ from typing import get_args
 import pytest
 
 import raftfast
-from raftfast.output.reports.point_cells import column_cells
-from raftfast.scenarios.range_parts import PART_KEYS
+from raftfast.output.reports.sweep.point_cells import column_cells
+from raftfast.scenarios.keys.range_parts import PART_KEYS
+from raftfast.scenarios.keys.short_keys import resolve_key, short_name
 from raftfast.scenarios.schema import KEYS
-from raftfast.scenarios.short_keys import resolve_key, short_name
 from raftfast.statistics.summary import METRICS
 
 from ..support.command import raftfast as command

@@ -5,7 +5,7 @@ import pytest
 import raftfast
 from raftfast.output.formats import table
 from raftfast.output.reports.document import Listing, Table
-from raftfast.output.reports.point_tables import sections
+from raftfast.output.reports.sweep.point_tables import sections
 from raftfast.sweeps.analysis.best_points import best_points
 
 from ..support.command import raftfast as command

@@ -13,10 +13,11 @@ import pytest
 import raftfast
 from raftfast import InputError, Scenario, SweepResult
 from raftfast._util.toml import inline
-from raftfast.checks.record import identity
-from raftfast.scenarios import builtin, preset
-from raftfast.scenarios.named_strategies import all_strategies
+from raftfast.checks.baselines.record import identity
+from raftfast.scenarios import preset
+from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.schema import Stop
+from raftfast.scenarios.strategies.named_strategies import all_strategies
 
 from ..support.command import raftfast as command
 from ..support.examples import seeds

@@ -5,7 +5,7 @@ from itertools import product
 import pytest
 
 import raftfast
-from raftfast.scenarios.named_strategies import all_strategies
+from raftfast.scenarios.strategies.named_strategies import all_strategies
 
 from ..support.examples import some
 

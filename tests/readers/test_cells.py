@@ -4,7 +4,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast._util.error_messages import Origin
-from raftfast.readers.cells import TimeReader, Unit, named_unit, numbers_in
+from raftfast.readers.tables.cells import TimeReader, Unit, named_unit, numbers_in
 from raftfast.readers.text_files import TextFile
 
 FILE = TextFile("t.csv", Origin("key"))

@@ -6,7 +6,7 @@ import math
 import pytest
 
 from raftfast import InputError
-from raftfast.comparisons.election_files import read_files
+from raftfast.comparisons.measurements.election_files import read_files
 from raftfast.errors import Notice
 from raftfast.readers.method import UNSTATED, Method, header_comments, methods_in
 

@@ -11,9 +11,9 @@ from hypothesis import given, settings, strategies as st
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
-from raftfast.readers.latencies import read_latencies
-from raftfast.readers.pings import is_ping
-from raftfast.scenarios.distributions import Distribution, parse
+from raftfast.readers.latencies.latency_tables import read_latencies
+from raftfast.readers.latencies.pings import is_ping
+from raftfast.scenarios.values.distributions import Distribution, parse
 
 from ..support.examples import examples
 

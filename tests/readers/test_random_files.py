@@ -13,8 +13,8 @@ import pytest
 
 from raftfast import InputError
 from raftfast._util.error_messages import Origin
-from raftfast.comparisons.fit import read_measured
-from raftfast.readers.latencies import read_latencies
+from raftfast.comparisons.measurements.fit import read_measured
+from raftfast.readers.latencies.latency_tables import read_latencies
 
 from ..support.examples import examples, seeds
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.comparisons.election_files import read_files
+from raftfast.comparisons.measurements.election_files import read_files
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

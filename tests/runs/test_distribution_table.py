@@ -6,7 +6,7 @@ import pytest
 
 from raftfast import Scenario
 from raftfast.runs.distribution_table import DistributionTable, median
-from raftfast.scenarios.distributions import Distribution, fraction_above
+from raftfast.scenarios.values.distributions import Distribution, fraction_above
 
 SAMPLES = Distribution("samples", (), plus_ms=1, values_ms=(9, 2, 4, 7, 1))
 BEYOND_SIGMA = 0.158655254

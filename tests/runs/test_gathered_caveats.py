@@ -7,7 +7,7 @@ import pytest
 from raftfast import Rules, Scenario
 from raftfast.runs.problems import gather_caveats
 from raftfast.scenarios import preset
-from raftfast.scenarios.caveats import CONDITIONS
+from raftfast.scenarios.systems.caveats import CONDITIONS
 
 
 class Idle(Rules):

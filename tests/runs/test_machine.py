@@ -20,7 +20,7 @@ from raftfast.runs.live.machine import (
     VoteRequest,
     VoteResponse,
 )
-from raftfast.scenarios.timer_policies import SIMPLE_POLICIES
+from raftfast.scenarios.values.timer_policies import SIMPLE_POLICIES
 
 from ..support.examples import examples
 from ..support.machines import MS, NOW, expire, server

@@ -8,9 +8,9 @@ import pytest
 import raftfast
 from raftfast import Notice, Scenario
 from raftfast.comparisons.metrics import names
-from raftfast.comparisons.sweep_points import averages
-from raftfast.runs.meaning import inapplicability
-from raftfast.scenarios import builtin
+from raftfast.comparisons.simulations.sweep_points import averages
+from raftfast.runs.inapplicable_metrics import inapplicability
+from raftfast.scenarios.faults import builtin
 from raftfast.sweeps.analysis.best_points import best_points
 
 from ..support.command import raftfast as command

@@ -13,7 +13,7 @@ from raftfast import Scenario
 from raftfast.runs.long_run.stalls import faultless_with_stalls
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import schema
-from raftfast.scenarios.running import failover_notes
+from raftfast.scenarios.diagnostics.running_cluster import failover_notes
 
 from ..conftest import HAS_COMPILED
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from raftfast import Scenario
-from raftfast.scenarios.event_warnings import cumulative_partition_warnings
+from raftfast.scenarios.diagnostics.event_warnings import cumulative_partition_warnings
 
 Table = dict[str, Any]
 

@@ -11,10 +11,11 @@ from scipy.stats import ks_2samp
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.checks.record import identity
-from raftfast.cli import live
-from raftfast.comparisons.fit import read_measured
-from raftfast.scenarios import caveats, preset, settings
+from raftfast.checks.baselines.record import identity
+from raftfast.cli.commands import live
+from raftfast.comparisons.measurements.fit import read_measured
+from raftfast.scenarios import preset
+from raftfast.scenarios.systems import caveats, settings
 from validation.figure16 import published_ms, simulated_ms
 
 from ..conftest import HAS_COMPILED

@@ -12,10 +12,10 @@ import pytest
 
 from raftfast.errors import InputError
 from raftfast.scenarios import preset
-from raftfast.scenarios.distributions import Distribution
-from raftfast.scenarios.layers import read_toml
+from raftfast.scenarios.loading.layers import read_toml
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import KEYS
+from raftfast.scenarios.values.distributions import Distribution
 
 # The default of every key that has one.
 DEFAULTS: dict[str, Any] = {

@@ -215,7 +215,7 @@ def _serve() -> None:
     for name in ("scipy.stats", *_modules()):  # Forked processes then need not import them.
         importlib.import_module(name)
     # Otherwise each check would measure its throughput for a quarter of a second.
-    sys.modules["raftfast.checks.throughput"].TURN_S = 2e-4
+    sys.modules["raftfast.checks.baselines.throughput"].TURN_S = 2e-4
     gc.freeze()
     for line in sys.stdin:
         cwd, *arguments = json.loads(line)

@@ -16,8 +16,8 @@ from msgspec.structs import fields
 
 from raftfast._util.toml import inline
 from raftfast._util.wording import joined
-from raftfast.scenarios.consistency import NEEDS
-from raftfast.scenarios.resolve import resolve, written_value
+from raftfast.scenarios.loading.consistency import NEEDS
+from raftfast.scenarios.loading.resolve import resolve, written_value
 from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS, TABLES, dotted
 
 _HEAD = """\

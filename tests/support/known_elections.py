@@ -9,15 +9,16 @@ from functools import cache
 import numpy as np
 
 from raftfast import Scenario, run
-from raftfast.checks.baseline import Baseline
+from raftfast.checks.baselines.baseline import Baseline
+from raftfast.checks.baselines.record import Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
-from raftfast.checks.evaluate import Evaluation
-from raftfast.checks.evaluate_measured import evaluate_measured
-from raftfast.checks.fallback_checks import apply_fallback_checks
-from raftfast.checks.history import Version
-from raftfast.checks.parts import CheckedElections, CheckedScenario
-from raftfast.checks.power import AlarmBudget
-from raftfast.checks.record import Record
+from raftfast.checks.evaluation.elections import evaluate_measured
+from raftfast.checks.evaluation.fallback_checks import apply_fallback_checks
+from raftfast.checks.evaluation.outcomes import CheckedElections, CheckedScenario
+from raftfast.checks.evaluation.power import AlarmBudget
+from raftfast.checks.evaluation.scenarios import Evaluation
+from raftfast.checks.history.result import Version
+from raftfast.checks.history.tracked_metrics import trends
 from raftfast.checks.runner import check
 from raftfast.checks.thresholds import (
     BREACHED,
@@ -26,7 +27,6 @@ from raftfast.checks.thresholds import (
     read,
     read_measured,
 )
-from raftfast.checks.trends import trends
 from raftfast.comparisons.elections import Elections, elections
 
 

@@ -21,8 +21,8 @@ from types import SimpleNamespace
 from typing import NamedTuple
 from unittest import mock
 
+from raftfast.checks.baselines.throughput import Throughput
 from raftfast.checks.checklist import template
-from raftfast.checks.throughput import Throughput
 from raftfast.cli import main as raftfast_main
 
 from .sabotage_formats import (

@@ -21,7 +21,9 @@ from typing import Any
 from hypothesis import strategies as st
 
 from raftfast import InputError, Scenario
-from raftfast.scenarios import builtin, fault_events, named_strategies, preset, schema
+from raftfast.scenarios import preset, schema
+from raftfast.scenarios.faults import builtin, fault_events
+from raftfast.scenarios.strategies import named_strategies
 
 EVENTS = "scenario.event"
 SHAPES = ("any_faults", "leader_faults", "bad_links", "election", "built_in", "recovery")

@@ -7,7 +7,7 @@ import pytest
 from scipy.stats import norm
 
 from raftfast.statistics.effects import Levels, levels_in_grid
-from raftfast.sweeps.analysis.effect_grid import EffectGrid
+from raftfast.sweeps.analysis.effects.effect_grid import EffectGrid
 from raftfast.sweeps.specs.axes import Axis
 
 

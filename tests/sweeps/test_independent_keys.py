@@ -7,7 +7,9 @@ import pytest
 from raftfast import InputError, Scenario, Spec, run
 from raftfast.runs.config_groups import config_groups
 from raftfast.runs.engine_config import engine_config
-from raftfast.scenarios import builtin, named_strategies, preset
+from raftfast.scenarios import preset
+from raftfast.scenarios.faults import builtin
+from raftfast.scenarios.strategies import named_strategies
 from raftfast.statistics.columns import run_digest
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.shared_tables import TABLES

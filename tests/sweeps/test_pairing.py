@@ -6,8 +6,8 @@ import pytest
 import raftfast
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.paired_effects import Scores, remaining_variance, scored_column
-from raftfast.sweeps.analysis import point_scores
-from raftfast.sweeps.analysis.effect_grid import EffectGrid
+from raftfast.sweeps.analysis.effects import point_scores
+from raftfast.sweeps.analysis.effects.effect_grid import EffectGrid
 from validation.effects import CRASHES, TIMEOUTS
 
 AXES = {**TIMEOUTS, "latency": [1, 50]}

@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.regret import Costs, Screen, decide
+from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
 
 from ..support.examples import seeds
 from ..support.invented_sweeps import estimates, limit

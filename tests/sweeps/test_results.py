@@ -6,8 +6,8 @@ import math
 import pytest
 
 import raftfast
-from raftfast.sweeps.conditions import order, parse_conditions
 from raftfast.sweeps.export import export
+from raftfast.sweeps.filters import order, parse_conditions
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.merging import merge

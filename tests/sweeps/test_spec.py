@@ -12,7 +12,7 @@ from hypothesis import given, settings, strategies as st
 
 import raftfast
 from raftfast.errors import InputError
-from raftfast.scenarios import builtin
+from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 import raftfast
-from raftfast.sweeps.analysis import cluster_runs, stored_checks
+from raftfast.sweeps.analysis.verification import cluster_runs, stored_checks
 from raftfast.sweeps.storage.lock import Lock
 from raftfast.sweeps.storage.sql_schema import text_checksum
 

@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.scenarios import builtin
+from raftfast.scenarios.faults import builtin
 
 PRE_VOTE = "protocol.pre_vote=on"
 CHECK_QUORUM = "protocol.check_quorum=true"

@@ -1,4 +1,4 @@
-"""Evaluates a timeout formula that `scenarios/formulas.py` has compiled into a program."""
+"""Evaluates a timeout formula that `strategies/formulas.py` has compiled into a program."""
 
 from __future__ import annotations
 

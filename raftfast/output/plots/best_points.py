@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten
 from ...comparisons.metrics import is_rate
-from ...scenarios.short_keys import short_name
+from ...scenarios.keys.short_keys import short_name
 from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
 from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region

@@ -14,10 +14,10 @@ from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import PAIRWISE_METRICS, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
-from ...comparisons.sweep_points import averaged_rows
+from ...comparisons.simulations.sweep_points import averaged_rows
 from ...runs.long_run.expectation import FAILOVERS
 from ...runs.result import Result
-from ...scenarios.named_strategies import all_strategies
+from ...scenarios.strategies.named_strategies import all_strategies
 from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes

@@ -12,10 +12,10 @@ from matplotlib.figure import Figure
 
 from ..._util.array_types import Floats
 from ..._util.wording import number
-from ...scenarios.short_keys import short_name
+from ...scenarios.keys.short_keys import short_name
 from ...statistics.metric import Metric
-from ...sweeps.analysis.cells import NEEDLESS, is_time
-from ...sweeps.analysis.limits import Limit
+from ...sweeps.analysis.decision.cells import NEEDLESS, is_time
+from ...sweeps.analysis.decision.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from .style import (
     COLOURS,

@@ -15,8 +15,8 @@ from ...comparisons.metrics import (
     unrestricted_name,
 )
 from ...comparisons.result import PairwiseResult, by_metric
+from ...comparisons.simulations.winner import side_costs
 from ...comparisons.verdicts import percent
-from ...comparisons.winner import side_costs
 from ...runs.long_run.expectation import FAILOVERS
 from ...statistics.differences import ALPHA
 from ...statistics.metric import RATE, Metric

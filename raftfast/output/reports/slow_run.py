@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..._util.wording import duration
-from ...runs.obstacles import Obstacle
+from ...runs.shortcut_obstacles import Obstacle
 from ...runs.slow_causes import Diagnosis
 
 _REASONS_MAX = 3

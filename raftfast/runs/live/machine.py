@@ -18,7 +18,7 @@ from ..._util.limits import NODES_MAX, SEED_MAX, ns
 from ...core import constants
 from ...core.config import StrategyConfig, VotingConfig
 from ...engine import load
-from ...scenarios.timer_policies import SIMPLE_POLICIES, policy, ranges
+from ...scenarios.values.timer_policies import SIMPLE_POLICIES, policy, ranges
 from .messages import (
     FORMATS,
     AppendRequest,

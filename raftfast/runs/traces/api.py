@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Literal
 
-from ..._util.aliases import FilePath
 from ..._util.arguments import naming_arguments
 from ..._util.error_messages import Origin
+from ..._util.type_aliases import FilePath
+from ...scenarios.diagnostics.unused_keys import warn_of_unused_keys
 from ...scenarios.scenario import Scenario
-from ...scenarios.unused_keys import warn_of_unused_keys
 from ..api import run
 from ..result import Result
 from .trace import Transcript, trace as replay

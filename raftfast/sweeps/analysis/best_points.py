@@ -12,13 +12,13 @@ from numpy.typing import NDArray
 
 from ..._util.arguments import caller_origin
 from ..._util.error_messages import Origin, hint, reject_arguments
-from ...runs.meaning import warn_of_inapplicable_metrics
-from ...scenarios.range_parts import PART_KEYS
-from ...scenarios.short_keys import resolve_key
+from ...runs.inapplicable_metrics import warn_of_inapplicable_metrics
+from ...scenarios.keys.range_parts import PART_KEYS
+from ...scenarios.keys.short_keys import resolve_key
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric, full_metric
 from ..columns import SweepColumns
-from ..conditions import Condition
+from ..filters import Condition
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
-from ..conditions import order
+from ..filters import order
 from ..specs.axes import are_numbers, comparable, round_to_12_digits
 
 _DISTINCT_MAX = 20

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Bools, Floats
 from ...errors import InputError
-from ...runs.meaning import inapplicability
+from ...runs.inapplicable_metrics import inapplicability
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
 from ..specs.axes import BASE_KEYS

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass
 
 from ..._util.error_messages import Origin
-from ...runs.meaning import inapplicability
+from ...runs.inapplicable_metrics import inapplicability
 from ...scenarios.schema import check_value
 from ...scenarios.simulated import Simulated
 from ...statistics.metric import single_metric

@@ -14,12 +14,12 @@ from msgspec import Struct
 from ..._util.error_messages import mismatch
 from ..._util.units import MS_MAX
 from ...errors import InputError
-from ...readers.latency_matrix import Latencies
-from ...scenarios.distributions import Distribution, is_valid
-from ...scenarios.event_fields import key_shape
-from ...scenarios.given import Layer
-from ...scenarios.layers import from_keys
-from ...scenarios.resolve import ParsedFiles, names_file, parse_value
+from ...readers.latencies.matrix import Latencies
+from ...scenarios.keys.event_fields import key_shape
+from ...scenarios.loading.layers import from_keys
+from ...scenarios.loading.resolve import ParsedFiles, names_file, parse_value
+from ...scenarios.values.distributions import Distribution, is_valid
+from ...scenarios.values.user_values import Layer
 from .axes import BASE_KEYS, canonical
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import warnings
 
 from ...errors import Notice
-from ...scenarios.corrections import LATEST, behaviour_corrections
 from ...scenarios.description import find_preset
+from ...scenarios.diagnostics.corrections import LATEST, behaviour_corrections
 from ...scenarios.preset import is_before, packaged_toml
 from .spec import Spec
 

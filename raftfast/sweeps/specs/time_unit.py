@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ...errors import InputError
-from ...scenarios import builtin
 from ...scenarios.description import stated_unit
+from ...scenarios.faults import builtin
 from ...scenarios.schema import TIME_UNIT
 from .grid import Grid
 from .parser import SpecParts

@@ -19,8 +19,8 @@ from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from .cluster_data import Outage
-from .etcd_metrics import HAS_LEADER, IS_LEADER, Page
-from .member_series import MemberSeries, Spans, series_by_member
+from .metrics.etcd_metrics import HAS_LEADER, IS_LEADER, Page
+from .metrics.member_series import MemberSeries, Spans, series_by_member
 
 GAP_S = 120.0
 """A member that has not campaigned for this many seconds has found a leader, or has stopped."""

@@ -15,9 +15,9 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from .cluster_data import Outage, Shutdown
-from .member_series import Spans
+from .logs.process_log import EXIT_STATUS, ProcessEvent
+from .metrics.member_series import Spans
 from .outages import GAP_S, shortest_outage_s
-from .process_log import EXIT_STATUS, ProcessEvent
 
 _IMMEDIATE_S = 10.0
 """A member that exits within this many seconds of its start has not recovered. Crashes that are

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.configurations import ABSENT, arrange_grid, has_mixed_sample
-from raftfast.sweeps.analysis.problems import ConfigurationProblems, worst_problems
+from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid, has_mixed_sample
+from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems, worst_problems
 
 from ...support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
 

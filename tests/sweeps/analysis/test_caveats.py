@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from raftfast.output.reports.recommendation_text import RecommendationText
-from raftfast.output.reports.tied_sweep import tied_sweep
-from raftfast.sweeps.analysis.cells import NEEDLESS
-from raftfast.sweeps.analysis.close_calls import narrow_miss, narrow_pass
-from raftfast.sweeps.analysis.regret import Costs, Screen, decide
-from raftfast.sweeps.analysis.ties import find_ties
+from raftfast.output.reports.sweep.recommendation_text import RecommendationText
+from raftfast.output.reports.sweep.tied_sweep import tied_sweep
+from raftfast.sweeps.analysis.decision.cells import NEEDLESS
+from raftfast.sweeps.analysis.decision.close_calls import narrow_miss, narrow_pass
+from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
+from raftfast.sweeps.analysis.decision.ties import find_ties
 
 from ...support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
 

@@ -8,8 +8,8 @@ import pytest
 from raftfast.statistics.columns import BLOCK
 from raftfast.statistics.effects import levels_in_grid
 from raftfast.statistics.metric import Metric
-from raftfast.sweeps.analysis import pairing
-from raftfast.sweeps.analysis.point_scores import PointScores
+from raftfast.sweeps.analysis.effects import pairing
+from raftfast.sweeps.analysis.effects.point_scores import PointScores
 
 
 def narrowed(values, errors, scores, trials=100):

@@ -21,7 +21,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast.tuning.clusters.cluster_files import read_cluster
-from raftfast.tuning.clusters.log_times import LogClock
+from raftfast.tuning.clusters.logs.timestamps import LogClock
 
 START = datetime(2026, 11, 27, 10, tzinfo=UTC)
 LATE = "failed to send out heartbeat on time (exceeded the 100ms timeout for {}ms, to {})"

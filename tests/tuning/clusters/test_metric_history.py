@@ -7,7 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast.tuning.clusters.etcd_metrics import (
+from raftfast.tuning.clusters.etcd.metric_history import MetricHistory, _slow_pings, infer_history
+from raftfast.tuning.clusters.metrics.etcd_metrics import (
     IS_LEADER,
     LATE,
     LEADERS,
@@ -15,9 +16,8 @@ from raftfast.tuning.clusters.etcd_metrics import (
     STARTED,
     Page,
 )
-from raftfast.tuning.clusters.member_series import removed_members, series_by_member
-from raftfast.tuning.clusters.metric_history import MetricHistory, _slow_pings, infer_history
-from raftfast.tuning.clusters.stall_lengths import Counts, lengths_ms
+from raftfast.tuning.clusters.metrics.member_series import removed_members, series_by_member
+from raftfast.tuning.clusters.metrics.stall_lengths import Counts, lengths_ms
 
 HOURS = range(0, 241)
 START_S = 1.7e9

@@ -135,7 +135,7 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 @pytest.fixture
 def few_points(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ask for fewer values of each series. They are still closer together than the scrapes."""
-    monkeypatch.setattr("raftfast.tuning.clusters.prometheus._POINTS", 2000)
+    monkeypatch.setattr("raftfast.tuning.clusters.metrics.prometheus._POINTS", 2000)
 
 
 def assert_history(data: ClusterData) -> None:
@@ -351,7 +351,7 @@ def test_a_private_ca_and_a_client_certificate_are_supported(tmp_path, monkeypat
 
 
 def test_a_slow_server_causes_a_timeout_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("raftfast.tuning.clusters.prometheus._SILENT_S", 0.1)
+    monkeypatch.setattr("raftfast.tuning.clusters.metrics.prometheus._SILENT_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as server:  # It accepts, and says nothing.
         address = f"http://127.0.0.1:{server.getsockname()[1]}"
         with pytest.raises(InputError, match=r"did not respond within 0\.1 s"):
@@ -407,7 +407,7 @@ def test_requests_carry_the_login_the_labels_and_the_period(login: str, header: 
 @pytest.mark.follows("shorter period with --since")
 @pytest.mark.usefixtures("rough_rates")
 def test_a_shorter_period_gives_a_smaller_response(prometheus, monkeypatch) -> None:
-    monkeypatch.setattr("raftfast.tuning.clusters.prometheus._MIB_MAX", 0.2)
+    monkeypatch.setattr("raftfast.tuning.clusters.metrics.prometheus._MIB_MAX", 0.2)
     words = "tune", "--prometheus", f"{prometheus}/?job=prod"
     assert "shorter period with --since" in command(*words).stderr
     assert command(*words, "--since", "1h").returncode == 0

@@ -10,7 +10,14 @@ import pytest
 
 from raftfast import InputError
 from raftfast.tuning.clusters.cluster_files import read_cluster
-from raftfast.tuning.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
+from raftfast.tuning.clusters.metrics.etcd_metrics import (
+    FSYNC,
+    IS_LEADER,
+    LATE,
+    LEADERS,
+    MEMBER,
+    STARTED,
+)
 from raftfast.tuning.inputs import cluster_from_data
 
 from ...support.examples import seeds

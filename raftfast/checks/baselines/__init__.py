@@ -1,0 +1,1 @@
+"""Baselines: their file, their versions in git, and the part that matches each scenario."""

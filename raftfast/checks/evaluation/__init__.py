@@ -1,0 +1,1 @@
+"""Applies the thresholds to scenarios, measured elections and benchmarks."""

@@ -1,0 +1,49 @@
+"""Evaluates the Go packages that did not compile, failed a test or crashed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...comparisons.elections import CENSORED
+from ...readers.method import Method
+from ...scenarios.preset import is_before
+from ..baselines.baseline import Baseline
+from ..result import CheckResult
+from ..thresholds import BREACHED, Threshold, part_name
+from .outcomes import CheckedPackage
+
+_FIRST_RELEASE = "0.9.0"
+"""The baselines of earlier releases do not record failed packages."""
+
+
+def judge_packages(
+    methods: Iterable[Method], baseline: Baseline | None, *, is_gated: bool, lacks_benchmarks: bool
+) -> tuple[list[CheckedPackage], list[str]]:
+    """Return a breach for each newly failing package, and a caveat for each other failing one.
+
+    `is_gated` is False if the check only creates a baseline.
+    """
+    earlier = _failed(baseline.methods) if baseline else []
+    is_unrecorded = baseline is not None and is_before(baseline.raftfast.version, _FIRST_RELEASE)
+    breached = []
+    clauses = []
+    for package in _failed(methods):
+        if package in earlier:
+            clauses.append(f"the package {package} failed, as it did in the baseline")
+        elif not is_gated or (is_unrecorded and not lacks_benchmarks):
+            clauses.append(f"the package {package} failed")
+        else:
+            breached.append(_breached(f"package {package}"))
+    return breached, clauses
+
+
+def _failed(methods: Iterable[Method]) -> list[str]:
+    return sorted({package for method in methods for package in method.failed_packages})
+
+
+def _breached(title: str) -> CheckedPackage:
+    name = part_name(title)
+    threshold = Threshold(CENSORED, "<= 0", "value", None, 0.0)
+    message = "it did not compile, failed a test or crashed"
+    breach = CheckResult(name, CENSORED, threshold, BREACHED, words=message, benchmark=title)
+    return CheckedPackage(name, [breach])

@@ -1,0 +1,1 @@
+"""Writes the results of a check in the formats of CI systems."""

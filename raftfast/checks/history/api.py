@@ -1,0 +1,235 @@
+"""`raftfast.history`: finds trends in the versions of a baseline or in a series of files."""
+
+from __future__ import annotations
+
+import os
+import re
+import warnings
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from ..._util.arguments import naming_arguments
+from ..._util.error_messages import listed
+from ..._util.outputs import check_input
+from ..._util.type_aliases import FilePath
+from ..._util.units import unit_length_ms
+from ..._util.wording import joined, plural
+from ...comparisons.elections import Elections
+from ...comparisons.measurements.benchmark_origins import origin_notes
+from ...comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
+from ...comparisons.measurements.election_files import joined_elections, read_files
+from ...comparisons.measurements.moved_tests import with_latest_paths
+from ...errors import InputError, Notice
+from ...statistics.metric import single_metric
+from .. import thresholds
+from ..baselines import git
+from ..baselines.baseline import ReadTimes
+from ..checklist import Checklist
+from .commit_runs import add_file_trends, expand_to_files, mark_reruns, merge_reruns
+from .result import History, Trend, Version
+from .stored_runs import in_numeric_order, stored_runs
+from .tracked_metrics import trends
+from .versions import of_file, versions_in_git
+
+DEFAULT_CHECK_FILE = "raftfast.toml"
+
+
+@naming_arguments()
+def history(
+    *paths: FilePath,
+    metrics: Sequence[str] = (),
+    checks: FilePath | None = None,
+    column: str | None = None,
+    unit: str | None = None,
+    per: str | None = None,
+    failed_if: str | Sequence[str] | None = None,
+) -> History:
+    """Show how results changed over time, and find the steps, as `raftfast history` does.
+
+    Args:
+        *paths: One baseline or file of measured times, whose versions are read from git, or several
+            of them, oldest first, or pytest-benchmark's storage folder. Among several paths, a
+            folder of benchmark runs is one version. So are consecutive runs of one commit, although
+            the result has an entry for each file. The default is baseline.json.
+        metrics: The metrics to track. The default is those with a threshold in `checks`.
+        checks: A check file, whose thresholds on a code benchmark also set the minimum size of a
+            step. The default is raftfast.toml, if it exists.
+        column: The column of the measured times, as for --column.
+        unit: The unit of measured times if their files do not specify one, such as "us".
+        per: The columns by which to group measured times, as for --per.
+        failed_if: The criteria that mark failed elections in measured files, as for --failed-if.
+
+    Returns:
+        The `versions`, and the `trends` of each scenario and metric with their `steps`.
+
+    Raises:
+        InputError: A file or an argument is invalid.
+
+    Example:
+        >>> for run_number, ms in enumerate([200, 201, 300]):
+        ...     _ = check(measured=range(ms, ms + 50), save=f"{run_number}.json")
+        >>> [step.version for step in history("0.json", "1.json", "2.json").trends[0].steps]
+        [2]
+    """
+    names = [os.fspath(path) for path in paths] or ["baseline.json"]
+    metrics = [metrics] if isinstance(metrics, str) else metrics
+    for name in map(single_metric, metrics):
+        if not thresholds.is_metric(name):
+            raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
+    unit_ms = unit_length_ms(unit)
+
+    def read_times(path: str) -> dict[str, Elections]:
+        files = read_files([path], "history", column, unit_ms, per, failed_if)
+        return joined_elections(files.values())
+
+    files, notes = _read(names, read_times)
+    options = {"--column": column, "--unit": unit, "--per": per, "--failed-if": failed_if or None}
+    are_baselines = all(file.whole for file in files)
+    for option, value in options.items():
+        if value is not None and are_baselines:
+            raise InputError("needs files of measured times", key=option)
+    renamed = with_latest_paths([file.measured for file in files])
+    files = [replace(file, measured=times) for file, times in zip(files, renamed, strict=True)]
+    files = mark_reruns(files, metrics)
+    versions = merge_reruns(files)
+    checklist = _checklist(checks, names[0], files[-1])
+    all_trends = trends(versions, checklist, metrics)
+    if not all_trends:
+        raise InputError("no version has values for these metrics; choose others with --metrics")
+    notes += _caveats(versions, all_trends)
+    if len(versions) < len(files):
+        all_trends = [expand_to_files(trend, files) for trend in all_trends]
+        all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
+    return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
+
+
+def _read(names: Sequence[str], read_times: ReadTimes) -> tuple[list[Version], list[str]]:
+    """Return a `Version` for each file, folder or commit, and notes for the report."""
+
+    def version(path: str, name: str) -> Version:
+        if git.is_revision(path) or (os.path.isfile(path) and _is_baseline(path)):
+            return of_file(path, name, read_times=read_times)
+        return Version(name, measured=read_times(path))
+
+    if len(names) > 1:
+        ordered = in_numeric_order(names)
+        labelled = zip(ordered, _labels(ordered), strict=True)
+        return [version(path, label) for path, label in labelled], _order_notes(names, ordered)
+    (name,) = names
+    if not os.path.isdir(name):
+        return versions_in_git(name, read_times)
+    return stored_runs(name, version), []
+
+
+def _checklist(checks: FilePath | None, first_name: str, latest: Version) -> Checklist | None:
+    """Load the given check file, or the default file for a baseline or a code benchmark."""
+    if checks is not None:
+        return Checklist.load(checks, is_measured=True)
+    candidates = (
+        os.path.join(folder, DEFAULT_CHECK_FILE) for folder in (os.path.dirname(first_name), "")
+    )
+    path = next(filter(os.path.isfile, candidates), None)
+    if path is None:
+        return None
+    if latest.whole:
+        return Checklist.load(path, is_measured=True)
+    if not is_benchmark(latest.measured.values()):
+        return None
+    try:
+        checklist = Checklist.load(path, is_measured=True)
+    except InputError as error:
+        warnings.warn(f"warning: {error}; its thresholds are not used", Notice, 2)
+        return None
+    return checklist if checklist.measured else None
+
+
+def _order_notes(paths: Sequence[str], ordered: Sequence[str]) -> list[str]:
+    """Return a note if the files were reordered."""
+    for path, expected in zip(paths, ordered, strict=True):
+        if path != expected:
+            return [f"The files were reordered numerically, because {path} was out of order."]
+    return []
+
+
+def _labels(paths: Sequence[str]) -> Sequence[str]:
+    """Return the names of the files, or their paths if two files have the same name."""
+    names = [os.path.basename(os.path.normpath(path)) for path in paths]
+    return names if len(set(names)) == len(names) else paths
+
+
+def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
+    """Yield notes on noise, on trends that cover fewer versions, and on leaderless elections."""
+    if len(versions) > 1:
+        all_elections = [
+            elections for version in versions for elections in version.measured.values()
+        ]
+        yield from noise_notes([all_elections])
+    yield from origin_notes({version.name: version.measured.values() for version in versions})
+    yield from _late_benchmark_notes(versions, all_trends)
+    yield from _outlier_notes(versions, all_trends)
+    all_trends = [trend for trend in all_trends if trend.benchmark is None]
+    by_span: dict[tuple[str, int, int], list[str]] = {}
+    for trend in all_trends:
+        span = trend.name, trend.course[0].version, trend.course[-1].version
+        by_span.setdefault(span, []).append(trend.metric)
+    for (name, first, last), metrics in by_span.items():
+        if last - first + 1 < len(versions):
+            yield (
+                f"For {joined(metrics)} of {name}, the first version with a value is "
+                f"{versions[first].name}, and the last is {versions[last].name}."
+            )
+    yield from _censoring_notes(versions, all_trends)
+
+
+def _outlier_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
+    has_several = len({trend.title for trend in all_trends}) > 1
+    runs = {(version, trend.title) for trend in all_trends for version in trend.outliers}
+    names = [
+        f"{title} in {versions[version].name}" if has_several else versions[version].name
+        for version, title in sorted(runs)
+    ]
+    if names:
+        yield f"Ignored as {plural('one-off outlier', len(names))}: {listed(names)}."
+
+
+def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
+    """Explain how the trends treat elections and trials without a leader."""
+    failing = []
+    for version in versions:
+        for elections in version.measured.values():
+            sample = elections.sample
+            if not elections.method.tool and sample.seen < sample.size:
+                failing.append((sample.size - sample.seen, sample.size, version.name))
+    if failing:
+        failed, size, name = max(failing, key=lambda counts: counts[0] / counts[1])
+        yield f"At worst, {failed:,} of {size:,} elections produced no leader, in {name}."
+    if any(trend.bounds for trend in all_trends):
+        yield 'A value with ">" is a lower bound, because too many trials did not finish.'
+    if any(trend.metric.endswith("_ms.mean") for trend in all_trends):
+        if failing:
+            yield "In means, an election with no leader counts as the longest time in any version."
+        records = (record for version in versions for record in version.records.values())
+        if any(record.censored for record in records):
+            yield "In means, a trial without a leader counts as lasting until its time limit."
+
+
+def _late_benchmark_notes(
+    versions: Sequence[Version], all_trends: Sequence[Trend]
+) -> Iterator[str]:
+    """Yield notes on the benchmarks that have no value in the first version."""
+    titles: dict[int, dict[str, None]] = defaultdict(dict)
+    for trend in all_trends:
+        if trend.benchmark is not None and trend.verdict not in (NEW, REMOVED):
+            titles[trend.points[0].version][trend.title] = None
+    for start in sorted(titles.keys() - {0}):
+        yield f"The first value of {listed(titles[start])} is from {versions[start].name}."
+
+
+def _is_baseline(path: str) -> bool:
+    check_input(path)
+    with open(path, "rb") as file:
+        start = file.read(2**24).replace(b"\0", b"")
+    return all(
+        re.search(rb'"%b"\s*:' % key, start) for key in (b"format", b"raftfast", b"scenarios")
+    )

@@ -1,0 +1,76 @@
+"""Loads the versions of a baseline, or of a file of measured times, from git or from files."""
+
+from __future__ import annotations
+
+import os
+from functools import cache, partial
+from itertools import pairwise
+
+from ..._util.wording import counted
+from ...errors import InputError
+from ..baselines import git
+from ..baselines.baseline import Baseline, ReadTimes
+from .result import Version
+
+
+def versions_in_git(
+    path: str, read_times: ReadTimes | None = None
+) -> tuple[list[Version], list[str]]:
+    """Return every version of a file, oldest first, and notes for the report.
+
+    `read_times` reads the versions that are not baselines. Raises InputError if git does not track
+    the file, or if no version of the file can be read.
+    """
+    commits = git.commits(path)
+    versions = []
+    notes = []
+    problems = []
+    latest = b""
+
+    def parse(commit: git.Commit, content: bytes, *, whole: bool) -> Baseline:
+        source = f"{commit.id[:7]}:{commit.path}"
+        return Baseline.from_content(content, source, read_times, whole=whole)
+
+    def load(commit: git.Commit) -> Baseline:
+        return parse(commit, next(git.contents(path, [commit])), whole=True)
+
+    for commit, latest in zip(commits, git.contents(path, commits), strict=True):
+        try:
+            baseline = parse(commit, latest, whole=False)
+        except InputError as error:
+            problems.append(error)
+            continue
+        whole = cache(partial(load, commit)) if baseline.is_saved else None
+        measured = baseline.elections()
+        versions.append(
+            Version(commit.id[:7], commit.subject, commit.date, baseline.scenarios, measured, whole)
+        )
+    if not versions:
+        raise problems[-1]
+    if problems:
+        notes.append(f"Left out: {counted(len(problems), 'version')}, such as {problems[0]}.")
+    for before, commit in pairwise(commits):
+        if before.path != commit.path:
+            notes.append(f"Before {commit.id[:7]}, the file was called {before.path}.")
+    if git.is_shallow(os.path.dirname(os.path.realpath(path))):
+        notes.append(
+            "This clone is shallow, so earlier versions are missing. Run `git fetch --unshallow`, "
+            "or set fetch-depth: 0 in a GitHub workflow."
+        )
+    if os.path.isfile(path) and _text(path) != latest.replace(b"\r\n", b"\n"):
+        versions.append(of_file(path, "now", "not committed", read_times))
+    return versions, notes
+
+
+def _text(path: str) -> bytes:
+    with open(path, "rb") as file:
+        return file.read(2**26).replace(b"\r\n", b"\n")
+
+
+def of_file(
+    path: str, name: str, subject: str = "", read_times: ReadTimes | None = None
+) -> Version:
+    """Load a file or REVISION:PATH as a `Version`, as `Baseline.load` does."""
+    baseline = Baseline.load(path, read_times)
+    whole = (lambda: baseline) if baseline.is_saved else None
+    return Version(name, subject, "", baseline.scenarios, baseline.elections(), whole)

@@ -1,0 +1,1 @@
+"""The check files and the workflow that `raftfast init` writes."""

@@ -1,0 +1,1 @@
+"""The subcommands. Each module parses its options, and calls the Python API."""

@@ -1,0 +1,134 @@
+"""`raftfast presets`: the systems that a scenario can start from."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from textwrap import wrap
+from typing import TYPE_CHECKING
+
+import click
+
+from ...output import formats
+from ...output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
+from ..options import format_option
+from ..output import show
+from ..scenario_options import complete_preset
+
+if TYPE_CHECKING:
+    from ...scenarios.preset import About
+
+_HEADINGS = {
+    "systems": "Systems",
+    "libraries": "Libraries",
+    "papers": "Papers and examples",
+    None: "Template",
+}
+
+
+@click.command("presets", short_help="List the presets, or show one.")
+@click.argument("name", required=False, shell_complete=complete_preset)
+@click.option(
+    "--all",
+    "lists_all",
+    is_flag=True,
+    help="Also list the presets of older versions. JSON and CSV always include them.",
+)
+@format_option(*formats.FORMATS)
+def command(name: str | None, lists_all: bool) -> None:
+    """List the presets, or show the preset NAME with its sources, limitations and TOML text."""
+    from ...scenarios import preset
+
+    if name is None:
+        presets = {preset_name: preset.describe(preset_name) for preset_name in preset.names()}
+        _list(presets, lists_all)
+    else:
+        _show_preset(preset.full_name(name))
+
+
+def _show_preset(name: str) -> None:
+    from ...scenarios import preset
+    from ...scenarios.scenario import Scenario
+    from ...scenarios.systems import round_trips
+
+    toml = preset.text(name)
+    about = preset.describe(name)
+    scenario = Scenario.preset(name)
+    limit = round_trips.stated_limit(name, scenario, scenario.declared_settings)
+    # Fields stay in the order in which they were added.
+    fields = {
+        "name": name,
+        "description": about.description,
+        "source": about.source,
+        "left_out": about.left_out,
+        "toml": toml,
+        "note": about.note,
+        "group": about.group,
+        "newer": about.newer,
+        "validated": about.validated,
+        "round_trip_limit": limit,
+    }
+    paragraphs = {
+        "Source": about.source,
+        "Left out": about.left_out,
+        "Note": about.note,
+        "Validated": about.validated,
+        "Round trips": limit,
+    }
+    for condition, caveat in about.caveats.items():
+        paragraphs[f"Note if {condition}"] = caveat
+    document: list[Item] = [Heading(name), about.description]
+    for title, text in paragraphs.items():
+        if text is not None:
+            document += [Heading(title, 3), text]
+    document.append(Lines(toml.splitlines(), "toml", indent=0))
+
+    # On a terminal, print a valid scenario file, whose first comment contains the other fields.
+    lines = toml.splitlines()
+    if limit is not None:
+        comment = wrap(f"Round trips: {limit}", 100, initial_indent="# ", subsequent_indent="# ")
+        lines += ["", *comment]
+    terminal: list[Item] = [Lines(lines, "toml", indent=0)]
+
+    json = {**fields, "caveats": about.caveats}
+    csv = list(fields), [list(fields.values())]
+    formats.use_utf8()  # Scenario files must be in UTF-8.
+    show(Listing(lambda width: terminal if width else document, json, csv))
+
+
+def _list(presets: Mapping[str, About], lists_all: bool) -> None:
+    from ...scenarios.preset import VALIDATIONS
+
+    shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
+    name_width = max(len(name) for name in shown)
+    terminal: list[Item] = []
+    cells: list[list[str]] = []
+    for group, heading in _HEADINGS.items():
+        rows = []
+        for name, about in shown.items():
+            if about.group != group:
+                continue
+            validated = about.validated or ""
+            cells.append([CodeText(name), about.summary, validated])
+            validation = VALIDATIONS.get(validated, "")
+            rows.append([name.ljust(name_width), validation.ljust(7), about.summary])
+        terminal += [Heading(heading), Table([], rows, (0, 1, 2), 1, is_prose=True)]
+    meanings = "; ".join(f"{word}: {text}" for text, word in VALIDATIONS.items())
+    terminal.append(Aside(f"The second column shows how a preset was validated ({meanings})."))
+    if older := len(presets) - len(shown):
+        terminal.append(Aside(f"To list {older} more presets for older versions, add --all."))
+    document: list[Item] = [Table(["preset", "description", "validated"], cells, (0, 1, 2))]
+    terminal.append(
+        Aside("For details, run: raftfast presets NAME. To simulate: raftfast run NAME")
+    )
+    entries = [
+        {
+            "name": name,
+            "description": about.summary,
+            "group": about.group,
+            "newer": about.newer,
+            "validated": about.validated,
+        }
+        for name, about in presets.items()
+    ]
+    csv = list(entries[0]), [list(entry.values()) for entry in entries]
+    show(Listing(lambda width: terminal if width else document, {"presets": entries}, csv))

@@ -1,0 +1,80 @@
+"""`raftfast trace`: replay one trial, event by event."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+import click
+
+from ..._util.limits import INT64_MAX
+from ...errors import RunError
+from ...output import formats
+from ..help import LongCommand, heading
+from ..messages import advise_once
+from ..option_types import integer_parser
+from ..options import RunOptions, examples, run_options
+from ..output import plot_options, show
+from ..scenario_options import ScenarioSource, scenario_options
+from .run import simulate
+
+_WORST = "worst"
+
+
+def _trial(text: str) -> int | str:
+    if text == _WORST:
+        return text
+    try:
+        return integer_parser(0, INT64_MAX)(text)
+    except click.BadParameter as error:
+        raise click.BadParameter(f'{error.message}, or "{_WORST}"') from None
+
+
+@click.command(
+    "trace",
+    cls=LongCommand,
+    brief=("--trial", "--summary", "--scenario", "-p", "--strategy", "--point", "-s", "--plot"),
+    short_help="Replay one trial, event by event.",
+    epilog=examples(
+        "raftfast trace etcd --trial 7",
+        "raftfast trace etcd --trial worst --summary --plot election.svg",
+    ),
+)
+@scenario_options
+@heading("Replay")
+@click.option(
+    "--trial",
+    type=_trial,
+    metavar="K|worst",
+    required=True,
+    help="Trial number, counted from 0, or 'worst' for the slowest trial of the run.",
+)
+@click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
+@partial(run_options, formats=("text", *formats.FORMATS))
+@plot_options
+def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summary: bool) -> None:
+    """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
+
+    With --trial worst, raftfast first runs all trials to find the one with the longest election. If
+    stop.on is "duration", it picks the trial that spent the most time without a leader. The options
+    -n, -j and --progress apply to that search.
+
+    The text and table formats give the same output.
+    """
+    scenario = source.load()
+    from ...output.reports.trace import TraceReport
+    from ...runs.problems import gather_caveats, warn_of_problems
+    from ...runs.traces.trace import trace
+
+    warn_of_problems({"": scenario})
+    advise_once(gather_caveats({"": scenario}).notes)
+    if isinstance(trial, int):
+        transcript = trace(scenario, trial, run_args.seed)
+    else:
+        result = simulate(scenario, run_args)
+        transcript = trace(scenario, result.worst_trial, run_args.seed)
+        transcript = replace(transcript, slowest_of=result.trials)
+    full_report = TraceReport(transcript)
+    show(TraceReport(transcript, summary), transcript.slowest_of, transcript.seed, full_report)
+    if transcript.outcome["violations"]:
+        raise RunError(f"safety violated in trial {transcript.trial}")

@@ -1,0 +1,1 @@
+"""Compares measured times with each other, and with simulations."""

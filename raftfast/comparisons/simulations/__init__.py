@@ -1,0 +1,1 @@
+"""Builds the simulated sides of a comparison, from scenarios, strategies or a sweep."""

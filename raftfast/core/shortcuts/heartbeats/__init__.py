@@ -1,0 +1,1 @@
+"""Counts uneventful heartbeats instead of simulating them."""

@@ -1,0 +1,1 @@
+"""The reports of `raftfast check` and `raftfast history`."""

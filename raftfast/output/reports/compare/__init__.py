@@ -1,0 +1,1 @@
+"""The reports of `raftfast compare`, for scenarios, measured elections and benchmarks."""

@@ -1,0 +1,268 @@
+"""The report that compares measured elections with simulated ones."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any
+
+from ...._util.command_lines import quoted
+from ...._util.wording import between, counted, decimals, joined, number, numbers
+from ....comparisons.verdicts import SIGNIFICANT, excludes_zero
+from ....readers.reading import readings
+from ....statistics.intervals import trials_for
+from ..descriptions import describe
+from ..document import CodeText, Document, Item, Report, Strong, Table
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+    from ....comparisons.measurements.best_fit import Fit
+    from ....comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
+    from ....comparisons.measurements.misfit import Explanation
+    from ....statistics.differences import Difference
+
+_CSV_HEADER = (
+    "quantile",
+    "measured",
+    "measured_low",
+    "measured_high",
+    "simulated",
+    "simulated_low",
+    "simulated_high",
+    "difference",
+    "difference_low",
+    "difference_high",
+    "p",
+)
+
+
+def _verdict_clauses(fit: Fit) -> list[str]:
+    """Return the verdict on the best scenario, as clauses."""
+    _, result, best = fit.fits[0]
+    goal = "write" if fit.column == "committed_ms" else "leader"
+    clauses = list(findings(best, result.scenario.stop.limit_ms, goal))
+    if fit.explanation is not None:
+        clauses.append(_explanation_text(fit.explanation))
+    elif fit.write_ms:
+        clauses.append(
+            f"the likely cause is the measurement, which tries to write only every "
+            f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
+            "alone, use -p stop.on=leader"
+        )
+    elif fit.was_searched:
+        clauses.append("no simple cause, such as a constant delay or a slow disk, was found")
+    return clauses
+
+
+def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
+    """Return the sections of `FitReport` for one file."""
+    (name, result, best), *others = fit.fits
+    medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, 10)
+    ranking = [
+        [name, median, f"{compared.statistic:.3f}", _p_value(compared)]
+        for (name, _, compared), median in zip(fit.fits, medians, strict=True)
+    ]
+    clauses = _verdict_clauses(fit)
+    if others:
+        # Keep the clause on elections without a leader first, because it matters most.
+        place = 1 if best.measured_without_leader else 0
+        clauses.insert(place, f"the best fit is {name}")
+    summary = ". ".join(text[:1].upper() + text[1:] for text in clauses)
+    first: list[Sequence[Item]] = [
+        [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
+        [
+            f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
+            f"{result.trials:,} trials, seed {result.seed}"
+        ],
+        [Strong(f"{summary}.")],
+    ]
+    header = [CodeText(fit.column), "measured", "simulated", "difference", "95 % interval"]
+    distance = (
+        f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
+        f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p_value(best)})."
+    )
+    if not width:
+        first.reverse()  # An HTML report must begin with its headline.
+    rows = [_quantile_row(row) for row in _estimable(best)]
+    return [*first, [Table(header, rows)], [distance]]
+
+
+def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
+    fewest = min(fit.measured, fit.simulated)
+    return [row for row in fit.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
+
+
+def _to_dict(fit: Fit) -> dict[str, Any]:
+    name, result, best = fit.fits[0]
+    return {
+        "measured_file": fit.path,
+        "scenario": name,
+        "trials": result.trials,
+        "seed": result.seed,
+        "digest": result.digest,
+        **asdict(best),
+        "words": _verdict_clauses(fit),
+        "column": fit.column,
+        "explanation": fit.explanation and asdict(fit.explanation),
+        "ranking": [
+            {"scenario": name, "statistic": compared.statistic, "p": compared.p}
+            for name, _, compared in fit.fits
+        ],
+    }
+
+
+def _rows(fit: Fit) -> list[list[Any]]:
+    """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
+    and its p-value."""
+    best = fit.fits[0].comparison
+    rows = [_quantile_cells(quantile) for quantile in best.quantiles]
+    rows.append(["ks", *[None] * 6, best.statistic, None, None, best.p])
+    return rows
+
+
+def _quantile_cells(quantile: MeasuredQuantile) -> list[Any]:
+    measured = quantile.measured, *quantile.measured_ci95
+    simulated = quantile.simulated, *quantile.simulated_ci95
+    difference = quantile.difference, *quantile.difference_ci95
+    return [quantile.name, *measured, *simulated, *difference, None]
+
+
+@dataclass
+class FitReport(Report):
+    """The report that names the best-fitting scenario for each file of measured elections, and
+    shows how the simulated times differ from the measured times."""
+
+    fits: Sequence[Fit]
+
+    def document(self, width: int | None = None) -> Document:
+        sections = [section for fit in self.fits for section in _sections(fit, width)]
+        return Document([*sections, self.repeat(width)])
+
+    def json(self) -> object:
+        read = {reading.file: [reading.json()] for reading in readings()}
+        documents = [{**_to_dict(fit), "read": read.get(fit.path, [])} for fit in self.fits]
+        return documents if len(documents) > 1 else documents[0]
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        if len(self.fits) == 1:
+            return _CSV_HEADER, _rows(self.fits[0])
+        return ("file", *_CSV_HEADER), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
+
+    def figure(self) -> Figure:
+        from ...plots.elections import draw_measured
+
+        # Files that describe different experiments are simulated separately.
+        is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)
+        sides = {}
+        for fit in self.fits:
+            for name, times in fit.times.items():
+                label = name if is_shared or name == fit.path else f"{name} for {fit.path}"
+                sides[label] = times
+        sizes = (f"{name}: {counted(side.sample.size, 'value')}" for name, side in sides.items())
+        items = [item for section in self.document().sections for item in section]
+        first, *others = (item for item in items if isinstance(item, Strong))
+        title = "Measured and simulated elections" if others else first
+        return draw_measured(sides, title, "; ".join(sizes), time=self.fits[0].column)
+
+
+class ChangesReport(FitReport):
+    """Shows how often a fault cost the leadership, for each measured file and each scenario."""
+
+    @property
+    def shares(self) -> list[tuple[str, str, Difference]]:
+        return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
+
+    def document(self, width: int | None = None) -> Document:
+        sections: list[Sequence[Item]] = []
+        for path, name, share in self.shares:
+            measured = 100 * (share.value or 0)
+            simulated = 100 * (share.reference or 0)
+            verb = "differ" if share.p < SIGNIFICANT else "do not differ"
+            finding = Strong(
+                f"The fault cost the leadership in {measured:.0f} % of the rows of "
+                f"{path}, and in {simulated:.0f} % of the trials of {name}. The "
+                f"fractions {verb} clearly."
+            )
+            sections.append([finding])
+        return Document([*sections, self.repeat(width)])
+
+    def json(self) -> object:
+        header, rows = self.csv()
+        return [dict(zip(header, row, strict=True)) for row in rows]
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = [
+            [path, name, share.value, share.reference, share.p] for path, name, share in self.shares
+        ]
+        return ("measured_file", "scenario", "measured", "simulated", "p"), rows
+
+
+def _p_value(compared: MeasuredComparison) -> str:
+    return "below .0001" if compared.p < 1e-4 else f"{compared.p:.2g}"
+
+
+def _quantile_row(row: MeasuredQuantile) -> list[str]:
+    places = decimals([row.difference_ci95])
+    values = numbers([row.measured, row.simulated, row.difference], places, 10)
+    return [CodeText(row.name), *values, between(row.difference_ci95, places)]
+
+
+def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> Iterator[str]:
+    """Yield what the comparison shows, as clauses, without naming a cause."""
+    if fit.measured_without_leader:
+        yield (
+            f"{fit.measured_without_leader:,} of {counted(fit.measured, 'measured election')} had "
+            f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
+            "simulation"
+        )
+    median = fit.median
+    is_alike = fit.p >= SIGNIFICANT
+    *below_p99, _ = fit.quantiles
+    needed = [median] if is_alike else below_p99
+    low, high = median.difference_ci95
+    if any(row.simulated is None for row in needed):
+        cut = 100 * fit.simulated_without_leader / fit.simulated
+        yield f"{cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"
+    elif fit.beyond_limit and any(row.measured is None for row in needed):
+        late = 100 * fit.beyond_limit / fit.measured
+        yield (
+            f"{late:.3g} % of the measured times are beyond stop.limit_ms, {limit_ms:g} ms: raise "
+            "it first"
+        )
+    elif is_alike:
+        text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
+        if fit.measured_without_leader:
+            text = "the other times do not differ clearly from the simulation"
+        if low is not None and high is not None:
+            text += f"; the medians probably differ by at most {number(max(-low, high))} ms"
+        yield text
+    else:
+        clear = [
+            row for row in _estimable(fit) if row.difference and excludes_zero(row.difference_ci95)
+        ]
+        text = "the measured times differ from the simulation"
+        if clear:
+            text += f": {joined([_shift_text(row) for row in clear])}"
+        yield text
+
+
+def _shift_text(row: MeasuredQuantile) -> str:
+    name = "the median" if row.name == "p50" else row.name
+    by_ms = row.difference or 0.0
+    way = "longer" if by_ms > 0 else "shorter"
+    return f"{name} is {number(abs(by_ms))} ms {way}"
+
+
+def _explanation_text(change: Explanation) -> str:
+    way = "later" if change.value > 0 else "earlier"
+    condition = {
+        "size": f"it has {change.value:g} servers",
+        "delay": f"every election ends a constant {abs(change.value):g} ms {way}",
+        "disk": f"a disk write takes about {change.value:g} ms",
+    }[change.kind]
+    option = f"-p {quoted(change.override)}"
+    return (
+        f"the scenario fits if {condition} (distance {change.statistic:.2f}, and other causes "
+        f"may fit as well); to see that, add {option}"
+    )

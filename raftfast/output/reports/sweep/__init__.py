@@ -1,0 +1,1 @@
+"""The reports of `raftfast sweep` and `raftfast top`."""

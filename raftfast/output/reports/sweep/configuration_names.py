@@ -1,0 +1,207 @@
+"""Formats the configurations, the conditions and the values of a sweep's recommendation."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Any
+
+from ...._util.wording import joined, number, plural, time_text
+from ....scenarios.keys.range_parts import PART_KEYS, timeout_range
+from ....scenarios.keys.short_keys import short_name
+from ....statistics.metric import Metric
+from ....sweeps.analysis.decision.cells import NEEDLESS, is_time
+from ....sweeps.analysis.decision.configurations import is_condition
+from ....sweeps.analysis.decision.limits import Limit
+from ....sweeps.analysis.decision.problems import WorstProblem
+from ....sweeps.analysis.recommendation import SweepRecommendation
+from ..metrics import listed, rate_name
+from .point_cells import text, value_texts
+
+_TIMES = {
+    "election_ms": "election time",
+    "committed_ms": "time to the first commit",
+    "unavailable_ms": "time without a leader",
+}
+_TAIL = "failover_tail_ms"
+_QUANTITIES = {
+    "failover_ms": "mean failover time",
+    _TAIL: "mean time of the slowest 10 % of failovers",
+    "failover_p99_ms": "p99 failover time",
+    "rate.availability": "availability",
+    NEEDLESS: "number of needless elections a month",
+}
+VISIBLE_REGRET = 0.005
+"""A smaller regret would be printed as 0 %."""
+_CONDITIONS_COMPARED = 100
+_DIGITS_MAX = 6
+
+
+class ConfigurationNames:
+    """The names of the rows and the columns of a recommendation."""
+
+    def __init__(self, recommendation: SweepRecommendation) -> None:
+        self.recommendation = recommendation
+
+    @cached_property
+    def choices(self) -> list[str]:
+        """The keys that a reader must configure. A range replaces its parts, unless the range also
+        depends on the condition."""
+        recommendation = self.recommendation
+        if any(
+            key in ("preset", "file") or not is_condition(key) for key in recommendation.conditions
+        ):
+            return list(recommendation.choices)
+        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in recommendation.choices)
+        return list(dict.fromkeys(keys))
+
+    @cached_property
+    def conditions(self) -> list[str]:
+        """The keys in which the conditions differ."""
+        recommendation = self.recommendation
+        count = recommendation.points.shape[1]
+        if count > _CONDITIONS_COMPARED:
+            return list(recommendation.conditions)
+        first, *others = map(recommendation.condition_at, range(count))
+        return [key for key in first if any(other[key] != first[key] for other in others)]
+
+    @property
+    def are_faults(self) -> bool:
+        return self.conditions == ["under"]
+
+    def values(self, row: int) -> dict[str, Any]:
+        """Return the value of each of the `choices` in a configuration."""
+        recommendation = self.recommendation
+        swept = recommendation.setting_at(row)
+        if all(key in swept for key in self.choices):
+            return {key: swept[key] for key in self.choices}
+        timeouts = recommendation.spec.table("timeouts", recommendation.point_of(row))
+        for key in set(self.choices) - set(swept):
+            swept[key] = [int(end) if end % 1 == 0 else end for end in timeout_range(timeouts, key)]
+        return {key: swept[key] for key in self.choices}
+
+    def configuration(self, row: int) -> str:
+        """Return a phrase such as "election-timeout = 1500 and heartbeat-interval = 100"."""
+        values = self.values(row)
+        if self._has_shared_name and "strategy" in values:
+            values["strategy"] = repr(values["strategy"])
+        return assignments(values)
+
+    @cached_property
+    def _has_shared_name(self) -> bool:
+        """Whether two formulas have one name, so that a sentence must quote the whole formula."""
+        spec = self.recommendation.spec
+        strategies = {spec.table("timeouts", point).strategy for point in spec.strategy_points()}
+        return len({text(strategy, key="strategy") for strategy in strategies}) < len(strategies)
+
+    def label(self, row: int) -> str:
+        """Return a label such as "1500 / 100"."""
+        return " / ".join(value_texts(self.values(row)))
+
+    def condition_label(self, column: int) -> str:
+        values = self.recommendation.condition_at(column)
+        return " / ".join(text(values[key], key=key) for key in self.conditions)
+
+    def condition(self, column: int) -> str:
+        """Return a phrase such as "site-loss" or "latency_ms = 50"."""
+        values = self.recommendation.condition_at(column)
+        return condition_text({key: values[key] for key in self.conditions})
+
+    def within(self, column: int) -> str:
+        """Return a phrase such as " under site-loss", or "" if there is a single condition."""
+        if not self.conditions:
+            return ""
+        return f" {'under' if self.are_faults else 'at'} {self.condition(column)}"
+
+    def located(self, found: WorstProblem, text: str) -> str:
+        """Name the condition of a problem before its `text`, unless it is the same in all."""
+        if found.is_common or not self.conditions:
+            return text
+        values = self.recommendation.condition_of(found.point)
+        condition = condition_text({key: values[key] for key in self.conditions})
+        return f"{'under' if self.are_faults else 'at'} {condition}, {text}"
+
+
+def assignments(values: Mapping[str, Any]) -> str:
+    known = {key: value for key, value in values.items() if value is not None}
+    phrases = [f"{short_name(key)} = {text(value, key=key)}" for key, value in known.items()]
+    return joined(phrases) if phrases else "the base scenario"
+
+
+def condition_text(values: Mapping[str, Any]) -> str:
+    if list(values) == ["under"] and values["under"]:
+        return str(values["under"])
+    return assignments(values)
+
+
+def quantity(column: str) -> str:
+    """Return the name of a metric for a sentence, such as "p99 election time"."""
+    if column in _QUANTITIES:
+        return _QUANTITIES[column]
+    metric = Metric.of(column)
+    is_mean_or_quantile = metric.statistic == "mean" or metric.quantile is not None
+    if metric.column in _TIMES and is_mean_or_quantile and not metric.end:
+        return f"{metric.statistic} {_TIMES[metric.column]}"
+    name = listed([column])
+    is_identifier = "_" in name
+    if metric.end or is_identifier:
+        return rate_name(column)
+    if metric.is_share:
+        return f"fraction of {name}"
+    return f"mean number of {name}" if metric.statistic == "mean" and not metric.is_time else name
+
+
+def format_value(value: float, column: str, *, has_unit: bool = True) -> str:
+    """Format a result. A time without its unit is in ms, and an unknown value is "?"."""
+    if math.isnan(value):
+        return "?"
+    if Metric.of(column).is_share:
+        return text(float(value), column)
+    if not is_time(column):
+        return number(value, 2 if Metric.of(column).column == NEEDLESS else 3)
+    if not has_unit:
+        return number(value)
+    return time_text(value) if value else "0 ms"
+
+
+def constrained_value_text(value: float, limit: Limit, *, has_unit: bool = True) -> str:
+    """Like `format_value`, with enough digits to distinguish a count from its bound."""
+    column = limit.constraint.column
+    written = format_value(value, column, has_unit=has_unit)
+    if is_time(column) or Metric.of(column).is_share or math.isnan(value):
+        return written
+    for digits in range(3, _DIGITS_MAX):
+        if float(written) == limit.bound:
+            written = number(value, digits)
+    return written
+
+
+def constraint_text(limit: Limit) -> str:
+    """Return a phrase such as "at most 1 needless election a month" or "p99<1s"."""
+    constraint = limit.constraint
+    if constraint.column != NEEDLESS or constraint.sign not in ("<", "<="):
+        return constraint.text
+    bound = "at most" if constraint.sign == "<=" else "fewer than"
+    return (
+        f"{bound} {constraint.operand:g} {plural('needless election', constraint.operand)} a month"
+    )
+
+
+def subject_and_verb(column: str) -> str:
+    """Return the subject and the verb that introduce a value, such as "The availability is"."""
+    if column == _TAIL:
+        return "The slowest 10 % of failovers average"
+    return f"The {quantity(column)} is"
+
+
+def percent(fraction: float) -> str:
+    return f"{100 * fraction:.0f} %"
+
+
+def slowdown_text(fraction: float) -> str:
+    """Format a relative slowdown, such as "12 %", or "114 times" if the time at least doubles."""
+    if fraction < 0.995:  # Anything larger would be rounded to 100 % or more.
+        return percent(fraction)
+    ratio = 1 + fraction
+    return f"{ratio:.1f} times" if ratio < 9.95 else f"{ratio:.0f} times"

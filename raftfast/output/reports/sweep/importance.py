@@ -1,0 +1,251 @@
+"""The report on how much each key of a sweep matters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any
+
+from ...._util.wording import between, counted, decimals, joined, number, signed
+from ....comparisons.metrics import is_rate
+from ....scenarios.keys.notation import as_typed
+from ....scenarios.keys.short_keys import short_name
+from ....scenarios.strategies.named_strategies import without_formula
+from ....statistics.metric import Metric
+from ....sweeps.export import as_text
+from ..descriptions import WIDTH
+from ..document import CodeText, Document, Item, Report, Strong, Table
+
+if TYPE_CHECKING:
+    from ....sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
+    from ....sweeps.analysis.importance import Importance
+
+_UNSURE = "~"
+_DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
+
+_FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
+_RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
+
+
+@dataclass
+class ImportanceReport(Report):
+    """The report of `raftfast top --importance`. `unfinished` is a note on unfinished points."""
+
+    ranking: Importance
+    unfinished: Sequence[Item] = ()
+    notes: Sequence[str] = ()
+
+    def document(self, width: int | None = None) -> Document:
+        last = self.unfinished if width else self.repeat(width)
+        return Document([*sections(self.ranking), self.notes, last])
+
+    def json(self) -> object:
+        return asdict(self.ranking)
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        header = (*_FIELDS, *_RELATIVE_FIELDS, "negligible")
+        return header, [_csv_row(effect) for effect in self.ranking.effects]
+
+
+def _csv_row(effect: Effect) -> list[Any]:
+    return [
+        " ".join(effect.keys),
+        effect.difference,
+        *effect.ci95,
+        _full_values(effect.best),
+        _full_values(effect.worst),
+        effect.problem,
+        *_ratio_cells(effect.relative),
+        as_text(effect.negligible),
+    ]
+
+
+def _ratio_cells(relative: Ratio | None) -> list[float | None]:
+    return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
+
+
+def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Sequence[Item]]:
+    """Return a sentence on the most important key, a table of all effects, and then notes.
+
+    The notes never advise ignoring one of the `suggested` keys.
+    """
+    if not ranking.effects:
+        why = "no point has a value" if ranking.limited else "no finished point is in a grid"
+        return [[f"Nothing can be said about {ranking.by}: {why}."]]
+    first, *notes = sentences(ranking, suggested)
+    header, *rows = _relative_rows(ranking) if _is_relative(ranking) else _rows(ranking)
+    last = len(header) - 1
+    width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
+    gap = 2 if width + 2 * last <= WIDTH else 1
+    table = Table(header, rows, (0, last - 1, last), gap=gap)
+    return [[Strong(first)], [table], notes]
+
+
+def has_intervals(ranking: Importance) -> bool:
+    return any(effect.ci95 != (None, None) for effect in ranking.effects)
+
+
+def _clearest_effect(ranking: Importance) -> Effect | None:
+    """Return the largest effect that is clearly not due to chance."""
+    measured = [effect for effect in ranking.effects if effect.difference is not None]
+    if has_intervals(ranking):
+        measured = [effect for effect in measured if effect.ci95[0] is not None]
+    top = next((effect for effect in measured if not _may_be_chance(effect)), None)
+    return top if top and top.difference else None
+
+
+def largest_effect(ranking: Importance) -> str:
+    """Return a sentence that names the most important key."""
+    top = _clearest_effect(ranking)
+    if top is None:
+        return f"No key has a clear effect on {ranking.by}."
+    first = next(effect for effect in ranking.effects if effect.difference is not None)
+    how = "has the largest effect" if top is first else "has a clear effect"
+    name = _names(top.best)
+    subject = f"The key {name}" if name == Metric.of(ranking.by).column else name
+    return f"{subject} {how} on {ranking.by}."
+
+
+def sentences(ranking: Importance, suggested: Collection[str] = ()) -> list[str]:
+    """Return sentences on the most important key, the negligible keys, the strongest interaction,
+    and the points that were left out."""
+    measured = [effect for effect in ranking.effects if effect.difference is not None]
+    notes = [largest_effect(ranking)]
+    top = _clearest_effect(ranking)
+    negligible = [
+        _names(effect.best)
+        for effect in measured
+        if effect.negligible and effect is not top and set(effect.keys).isdisjoint(suggested)
+    ]
+    if top and negligible:
+        notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")
+    interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
+    if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
+        notes.append(_interaction(ranking, interactions[0]))
+    if any(map(_may_be_chance, measured)):
+        notes.append(
+            f"{_UNSURE} marks averages that may be due to chance, or hide opposite effects."
+        )
+    notes += [
+        f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
+    ]
+    if measured and not has_intervals(ranking):
+        why = "trials reached the time limit" if ranking.limited else "there are too few trials"
+        notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
+    if ranking.limited:
+        notes.append(
+            f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because trials "
+            "reached the time limit (stop.limit_ms). Their times are capped at that limit, so the "
+            "true effects may be larger, and other values may be the best or the worst."
+        )
+    if ranking.single:
+        notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")
+    return notes
+
+
+def _is_relative(ranking: Importance) -> bool:
+    return any(effect.relative for effect in ranking.effects)
+
+
+def _may_be_chance(effect: Effect) -> bool:
+    return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
+
+
+def _best_and_worst(effect: Effect) -> list[str]:
+    """Return the best and the worst value of a key, if the sweep shows one order throughout."""
+    if effect.best_varies:
+        return ["varies", ""]
+    if not effect.difference or _may_be_chance(effect):
+        return ["", ""]
+    shown = effect.relative or effect
+    return [_values(shown.best), _values(shown.worst)]
+
+
+def _factor(ratio: float) -> str:
+    places = 1 if ratio >= _DOUBLE else 2
+    return f"a factor of {ratio:.{places}f}"
+
+
+def _ratio(ratio: float) -> str:
+    return f"{ratio:.1f} times" if ratio >= _DOUBLE else f"{signed(100 * (ratio - 1), 1)} %"
+
+
+def _relative_rows(ranking: Importance) -> list[list[str]]:
+    """Return the header and rows of a table that shows effects on a time metric as ratios."""
+    rows = [["", "average", "95 % interval", "best", "worst"]]
+    for effect in ranking.effects:
+        cells = ["?", "", "", ""]
+        relative = effect.relative
+        if relative is not None:
+            cells = [_ratio(relative.ratio), _ratio_interval(relative), *_best_and_worst(effect)]
+        rows.append([_marked_name(effect), *cells])
+    return rows
+
+
+def _ratio_interval(relative: Ratio) -> str:
+    if relative.ci95 == (None, None):
+        return ""
+    if relative.ratio >= _DOUBLE:
+        return between(relative.ci95, 1, "")
+    percentages = [end and 100 * (end - 1) for end in relative.ci95]
+    return between(percentages, 1, " %")
+
+
+def _interaction(ranking: Importance, interaction: Interaction) -> str:
+    """Return a sentence on how the effect of one key depends on another key."""
+    sizes = interaction.least, interaction.most
+    if not _is_relative(ranking):
+        least, most = (_number(ranking.by, size) for size in sizes)
+    elif max(sizes) >= _DOUBLE:
+        least, most = map(_factor, sizes)  # Give both sizes the same unit.
+    else:
+        least, most = map(_ratio, sizes)
+    what = _names(interaction.best)
+    other = _names(interaction.at_most)
+    return (
+        f"The effect of {what} is {most} when {other} is {_values(interaction.at_most)}, "
+        f"but {least} when it is {_values(interaction.at_least)}."
+    )
+
+
+def _rows(ranking: Importance) -> list[list[str]]:
+    """Return the header and rows of a table that shows effects as differences."""
+    factor, unit = (100, " points") if is_rate(ranking.by) else (1, "")
+    intervals = []
+    for effect in ranking.effects:
+        intervals.append([None if end is None else factor * end for end in effect.ci95])
+    places = decimals(intervals, least=0)
+    unit_heading = "in ms" if Metric.of(ranking.by).is_time else ""
+    rows = [[unit_heading, "average", "95 % interval", "best", "worst"]]
+    for effect, bounds in zip(ranking.effects, intervals, strict=True):
+        average = "?"
+        if effect.difference is not None:
+            average = f"{factor * effect.difference:.{places}f}{unit}"
+        interval = "" if effect.ci95 == (None, None) else between(bounds, places, unit)
+        rows.append([_marked_name(effect), average, interval, *_best_and_worst(effect)])
+    return rows
+
+
+def _marked_name(effect: Effect) -> str:
+    return CodeText(f"{_UNSURE if _may_be_chance(effect) else ''}{_names(effect.best)}")
+
+
+def _names(values: Mapping[str, Any]) -> str:
+    """Return the short name of a key, or of several keys that vary together."""
+    return "+".join(map(short_name, values))
+
+
+def _values(values: Mapping[str, Any]) -> str:
+    return "/".join(without_formula(key, as_typed(key, value)) for key, value in values.items())
+
+
+def _full_values(values: Mapping[str, Any]) -> str:
+    """Return values as they are written in an option, without spaces."""
+    return "/".join(as_typed(key, value) for key, value in values.items())
+
+
+def _number(by: str, value: float | None) -> str:
+    assert value is not None
+    if is_rate(by):
+        return f"{number(100 * value)} percentage points"
+    return f"{number(value)}{' ms' if Metric.of(by).is_time else ''}"

@@ -1,0 +1,1 @@
+"""Parses the output of benchmark tools."""

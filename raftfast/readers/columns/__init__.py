@@ -1,0 +1,1 @@
+"""Decides which table, column and rows of a file hold the samples."""

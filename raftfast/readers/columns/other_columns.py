@@ -1,0 +1,223 @@
+"""Finds units and parts of durations in other columns, and tables that hold no durations."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import pairwise, permutations
+from statistics import fmean, pstdev
+
+from ..._util.error_messages import show
+from ..._util.units import TIMES_MS
+from ..tables.cells import (
+    EMPTY,
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    is_number,
+    is_unit,
+    numbers_in,
+    split_words,
+    unit_words,
+)
+from ..tables.text_tables import COUNTER, Row, TextTable, counts_up
+from .outcomes import as_option
+
+_COUNTS = {"count", "counts", "frequency", "freq", "weight", "occurrences", "anzahl"}
+_RANKS = {
+    "percentile",
+    "quantile",
+    "cdf",
+    "ecdf",
+    "ccdf",
+    "pdf",
+    "density",
+    "cumulative",
+    "pct",
+    "percent",
+    "probability",
+    "fraction",
+    "share",
+    "proportion",
+}
+_MAYBE_COUNTS = {"n", "p", "q", "samples", "elections", "runs", "trials", "hits", "total", "num"}
+_STARTS = re.compile(
+    r"kill|crash|start|stop|begin|began|fault|fail|inject|before|t0", re.IGNORECASE
+)
+_TIMESTAMP_HEADING = re.compile(
+    r"(?:t_|new.?)?(?:leader.?)?(?:elected|end|at)(?![a-z])", re.IGNORECASE
+)
+_CLOCK_MS = 60_000
+
+
+def join_duration_parts(table: TextTable, heading: Row) -> None:
+    """Join two columns that are parts of one duration, such as elapsed.secs and elapsed.nanos."""
+    parts = {}
+    for i, name in enumerate(heading.cells[:200]):
+        words = split_words(name)
+        units = [word for word in words if _is_unit_word(word)]
+        if len(units) == 1:
+            stem = " ".join(word for word in words if word not in (units[0], "subsec", "tv"))
+            parts[i] = stem, TIMES_MS[units[0]], units[0]
+    for (i, (stem, large_ms, unit)), (j, (other, small_ms, _)) in permutations(parts.items(), 2):
+        if stem != other or not small_ms < large_ms <= 6e4 or unit == "min" and small_ms != 1e3:  # noqa: RUF021
+            continue
+        rows = [row for row in table.rows if is_number(row.cell(i)) or is_number(row.cell(j))]
+        # Protocol buffers leave out a part that is 0.
+        wholes = _values([row.cell(i) or "0" for row in rows])
+        remainders = _values([row.cell(j) or "0" for row in rows])
+        if not wholes or not remainders:
+            continue
+        if any(whole % 1 for whole in wholes) or max(remainders) * small_ms >= large_ms:
+            continue
+        pairs = [
+            (whole * large_ms, rest * small_ms)
+            for whole, rest in zip(wholes, remainders, strict=True)
+        ]
+        if small_ms >= 1 and all(
+            whole_ms == round(rest_ms / large_ms) * large_ms for whole_ms, rest_ms in pairs
+        ):
+            continue  # One column repeats the other, rounded.
+        table.notes.append(f"{heading.cells[i]} and {heading.cells[j]} are added")
+        for row, pair in zip(rows, pairs, strict=True):
+            row.cells += [""] * (len(heading.cells) - len(row.cells))
+            row.cells[i] = f"{sum(pair):.6f}"
+        heading.cells[i] = f"{stem or 'duration'} (ms)"
+        for row in (heading, *table.rows):
+            del row.cells[j : j + 1]
+        join_duration_parts(table, heading)
+        return
+
+
+def _is_unit_word(word: str) -> bool:
+    """Return whether a word of a heading is a unit. The only one-letter unit is "s"."""
+    return word == "s" or (word in TIMES_MS and len(word) > 1)
+
+
+def cells_with_units(
+    table: TextTable, names: Sequence[str], rows: Sequence[Row], column: int
+) -> list[str]:
+    """Return the cells of a column, each with its unit if another column states the units."""
+    if (units := _unit_column(table, names, rows, column)) is None:
+        return [row.cell(column) for row in rows]
+    pairs = ((row.cell(column), row.cell(units)) for row in rows)
+    return [
+        f"{cell} {unit}" if cell[-1:].isdigit() and is_unit(unit) else cell for cell, unit in pairs
+    ]
+
+
+def _unit_column(
+    table: TextTable, names: Sequence[str], rows: Sequence[Row], column: int
+) -> int | None:
+    """Return the column with the unit of each time. Raises InputError if it has another unit."""
+    for i, name in enumerate(names):
+        words = split_words(name)
+        describes_column = set(words[:-1]) <= {"time", "duration", *split_words(names[column])}
+        if i != column and describes_column and words[-1:] in (["unit"], ["units"]):
+            for row in rows:
+                if row.cell(i).lower() not in EMPTY and not is_unit(row.cell(i)):
+                    problem = f"{name} {show(row.cell(i), 20)}: must be a unit of time, such as ms"
+                    raise table.file.fail(problem, row.line)
+            return i
+    has_units = all(is_unit(row.cell(column + 1)) for row in rows if is_number(row.cell(column)))
+    return column + 1 if has_units else None
+
+
+def check_individual_times(
+    table: TextTable, names: Sequence[str], rows: Sequence[Row], column: int, option: str | None
+) -> None:
+    """Report rows that look like bins or percentiles. Without an `option` to offer, only warn."""
+    if len(names) == 1 and column == 0:
+        return
+    rows = [row for row in rows if is_number(row.cell(column))]
+    times = _values([row.cell(column) for row in rows])
+    is_ordered = times in (sorted(times), sorted(times, reverse=True))
+    for i, name in enumerate(names):
+        cells = [row.cell(i) for row in rows]
+        words = set(split_words(name))
+        if i == column or len(set(cells)) < 2 or counts_up(cells):
+            continue
+        values = _values([cell.rstrip("% ") for cell in cells])
+        are_bins = bool(values) and len(set(times)) == len(times)
+        are_labels = all(STATISTIC.fullmatch(cell) or _is_percentile(cell) for cell in cells)
+        is_count = bool(words & _COUNTS) and words <= _COUNTS | _MAYBE_COUNTS | _RANKS
+        is_rank = (words & _RANKS or words <= _MAYBE_COUNTS) and len(values) > 2
+        # Sorted samples beside their ranks are still individual times.
+        is_rank = is_rank and not (_is_evenly_spaced(values) and len(values) > 20)
+        has_steps = len(names) == 2 and _has_even_steps(times, name, cells, values)
+        is_histogram = are_bins and (is_count or has_steps)
+        is_table = is_ordered and bool(is_rank or is_histogram)
+        is_table |= are_labels and len(set(cells)) == len(cells)
+        may_be_table = (is_count and are_bins) or "percentile" in words
+        if is_table or (option and may_be_table):
+            problem = f"column {name} suggests a table of counts or percentiles"
+            remedy = "give a file with one row for each measurement"
+            remedy += f", or confirm column {names[column]} with {option}" if option else ""
+            table.report_ambiguity(f"{problem}; {remedy}", is_table and option is not None)
+
+
+def _has_even_steps(
+    times: Sequence[float], name: str, cells: Sequence[str], values: Sequence[float]
+) -> bool:
+    """Return whether the times rise like bins, beside a column `name` that could hold counts."""
+    if len(times) <= 4 or not _is_evenly_spaced(times) or _is_evenly_spaced(values):
+        return False
+    if times[1] - times[0] < 5 or len(set(cells)) <= 3:
+        return False
+    return not (COUNTER.fullmatch(name) or unit_words(name))
+
+
+def _is_percentile(label: str) -> bool:
+    return bool(STATISTIC_OR_NAME.fullmatch(label) or re.fullmatch(r"[pP]\d+[05]", label))
+
+
+def _is_evenly_spaced(values: Sequence[float]) -> bool:
+    gaps = [b - a for a, b in pairwise(values)]
+    return len(gaps) > 1 and 0 < max(gaps) < 1.05 * min(gaps)
+
+
+def check_no_clock(
+    table: TextTable,
+    names: Sequence[str],
+    rows: Sequence[Row],
+    column: int,
+    times_ms: Sequence[float],
+) -> None:
+    """Report times that look like the readings of a clock. `times_ms` has a time for each row."""
+    if len(rows) < 3:
+        return
+    gaps = [b - a for a, b in pairwise(times_ms)]
+    rises = min(gaps) > 0
+    is_timestamp = bool(_TIMESTAMP_HEADING.match(names[column]))
+    remedy = (
+        f"write durations instead, or confirm the column with --column {as_option(names, column)}"
+    )
+    for i, name in enumerate(names):
+        cells = [row.cell(i) for row in rows]
+        is_start = bool(_STARTS.search(name)) and "detect" not in name.lower()
+        may_be_clock = is_start or (rises and len(rows) > 5)
+        if i == column or counts_up(cells) or not may_be_clock:
+            continue
+        values = _values(cells)
+        for unit_ms in (1.0, 1e3, 1e-3, 1e-6) if values and pstdev(values) else ():
+            offsets_ms = [
+                time_ms - unit_ms * value for time_ms, value in zip(times_ms, values, strict=True)
+            ]
+            # A row's two clock readings are closer to each other than to the next row's readings.
+            alternates = all(
+                0 < abs(lead) <= gap for lead, gap in zip(offsets_ms, gaps, strict=False)
+            )
+            follows = (
+                is_start and min(offsets_ms) > 0 and pstdev(offsets_ms) < 0.3 * pstdev(times_ms)
+            )
+            if alternates or (follows and len(rows) > 5):
+                problem = f"{names[column]} rises with {name}, like two readings of a clock"
+                table.report_ambiguity(f"{problem}; {remedy}", is_confirmed=rises or is_timestamp)
+    if rises and times_ms[-1] > _CLOCK_MS and pstdev(gaps) < 0.5 * fmean(gaps) and len(gaps) > 4:
+        raise table.file.fail(f"the times rise steadily, like the readings of a clock; {remedy}")
+
+
+def _values(cells: Sequence[str]) -> list[float]:
+    if not all(map(is_number, cells)):
+        return []
+    numbers = [number[0] for number in numbers_in(cells) if number and abs(number[0]) < 1e100]
+    return numbers if len(numbers) == len(cells) else []

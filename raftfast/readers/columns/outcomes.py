@@ -1,0 +1,288 @@
+"""Decides which rows of a table are failed elections. See docs/reference/measured-times.md."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from statistics import median
+
+from ..._util.command_lines import quoted
+from ..._util.error_messages import Origin, listed, show
+from ..._util.wording import counted
+from ..tables.cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, parse_bool, split_words
+from ..tables.text_tables import Row, TextTable
+
+NONE = "none"
+"""The value of --failed-if that makes every row with a time a successful election."""
+_ORDINARY_REMEDY = "if these rows are ordinary elections, add --failed-if none"
+_CRITERION = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
+_SUCCESS = re.compile(
+    r"ok|success(?:ful)?|succeeded|pass(?:ed)?|elected|converged|recovered|completed?|finished|done"
+    r"|valid|good|healthy|stable|won|found|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
+    re.IGNORECASE,
+)
+_AFFIXES = re.compile(
+    r"^(?:(?:is|was|has|had|did|got|election|failover|run|trial|test|result|final"
+    r"|(?:new )?leader(?= election| ok| status| error| timeout| stable)) )+"
+    r"| (?:message|msg|text|reason|flag|occurred|election|run|trial)$"
+)
+_STATUS = re.compile(r"status|outcome|result|verdict|state|status code")
+_EXIT_CODE = re.compile(r"(?:exit|return) ?(?:code|status)|exit|rc|errno|err(?:or)? code")
+_ERROR = re.compile(r"errors?|err|exception")
+_QUANTITY = re.compile(r"[±+-]?\d\S*(?: m?s)?")
+_LEADER = re.compile(r"(?:new |elected |found )?leader(?: id)?|winner|elected")
+_REMARK = re.compile(r"(?:note|comment|remark|detail|message)s?|msg|info|reason")
+_NO_LEADER = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
+_NO_VALUE = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
+_KILLED = {"137", "143", "-9", "-15"}
+"""The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
+# The factors by which times must differ from all other times to confirm a suspected failure.
+_SHORTER_FACTOR = 5
+_LONGER_FACTOR = 2
+_LIMIT_SPREAD = 1.02
+"""Runs that end at a harness's time limit differ by less than this factor."""
+_IMMEDIATE_MS = 50
+"""Runs that fail at once, as on a refused connection, are shorter than this."""
+
+
+def checked_criteria(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
+    """Return the values of --failed-if. Raises InputError if one is invalid."""
+    if isinstance(criteria, str):
+        criteria = [criteria]
+    texts = [str(criterion).strip() for criterion in criteria or ()]
+    for text in texts:
+        if text.lower() != NONE and not _CRITERION.fullmatch(text):
+            raise Origin("--failed-if").wrong(text, "must be COLUMN=VALUE, COLUMN!=VALUE or none")
+    return tuple(NONE if text.lower() == NONE else text for text in texts)
+
+
+@dataclass
+class Outcomes:
+    """The rows of a table. `times_ms` holds the numbers in `column`, by the index of their row."""
+
+    table: TextTable
+    names: Sequence[str]
+    rows: Sequence[Row]
+    column: int
+    times_ms: Mapping[int, float]
+    is_latency: bool = False
+
+    def failed(self, criteria: Sequence[str] = ()) -> set[int]:
+        """Return the indices of the failed rows, by the user's or the default criteria."""
+        matches = filter(None, map(_CRITERION.fullmatch, criteria))
+        named = [rows for rows in map(self._matching_rows, matches) if rows is not None]
+        failed: set[int] = set().union(*named)
+        is_named = bool(named) or NONE in criteria
+        for name, cells in self._columns():
+            marks = _documented_marks(name, set(cells))
+            if not marks or self._is_setting(name, cells, marks):
+                continue
+            if not is_named:
+                failed |= self._marked_rows(f"column {name}", cells, marks)
+            elif others := {cells[i] for i in self.times_ms.keys() - failed} & marks:
+                self.table.notes.append(f"--failed-if overrules {name}={listed([min(others)])}")
+        for name, cells in () if is_named else self._columns():
+            failed |= self._suspected_rows(name, cells, failed)
+        return failed
+
+    def _columns(self) -> Iterator[tuple[str, list[str]]]:
+        for i, name in enumerate(self.names):
+            if i != self.column:
+                yield name, [row.cell(i) for row in self.rows]
+
+    def _marked_rows(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
+        rows = {i for i, cell in enumerate(cells) if cell in marks}
+        self.table.notes.append(f"{source} marks {len(rows):,} as failed")
+        return rows
+
+    def _matching_rows(self, criterion: re.Match[str]) -> set[int] | None:
+        heading, operator, value = criterion.groups()
+        if (column := column_named(heading, self.names)) is None:
+            # JSON records may have a field only if they failed, and a plain list has no fields.
+            is_needed = len(self.names) > 1 and not self.table.file.is_json
+            problem = f"has no column {heading} for --failed-if {criterion[0]}"
+            remedy = f"give --failed-if none, or name one of {listed(self.names)}"
+            self.table.report_ambiguity(f"{problem}; {remedy}", is_confirmed=is_needed)
+            return None
+        cells = [row.cell(column) for row in self.rows]
+        distinct = set(cells)
+        equal = {cell for cell in distinct if _value(cell) == _value(value)}
+        marks = distinct - equal if operator == "!=" else equal
+        return self._marked_rows(f"--failed-if {criterion[0]}", cells, marks)
+
+    def _is_setting(self, name: str, cells: Sequence[str], marks: set[str]) -> bool:
+        """Return whether a column such as timeout=1 marks every row, despite ordinary times."""
+        times_ms = self.times_ms.values()
+        if not times_ms or any(cells[i] not in marks for i in self.times_ms):
+            return False
+        is_ambiguous = bool(FAILURE.fullmatch(_topic(name))) or marks <= _KILLED
+        vary = max(times_ms) > _LIMIT_SPREAD * min(times_ms)
+        return is_ambiguous and vary and median(times_ms) > _IMMEDIATE_MS
+
+    def _suspected_rows(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
+        """Report a column that may mark failures. Return the rows whose times prove it."""
+        timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
+        values = {cell for cell, _ in timed}
+        topic = _topic(name)
+        if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
+            self._report_suspect(name, min(marks), "all rows")
+            return set()
+        likely = _likely_marks(name, values)
+        has_failure_words = bool(
+            likely or _STATUS.fullmatch(topic) or _LEADER.fullmatch(topic.removesuffix(" changed"))
+        )
+        remarks = {cell for cell in values if _REMARK.fullmatch(topic) and FAILURE.search(cell)}
+        word_marks = likely or remarks
+        candidates = [word_marks] if word_marks else _possible_marks(name, values)
+        suspects = []
+        for marks in candidates:
+            marked_ms = [ms for cell, ms in timed if cell in marks]
+            unmarked_ms = [ms for cell, ms in timed if cell not in marks]
+            if likely and unmarked_ms and _stand_out(marked_ms, unmarked_ms, 1, 1):
+                problem = f"column {name} seems to mark failures, and their times confirm it"
+                self.table.report_ambiguity(
+                    problem if self.is_latency else f"{problem}; {_ORDINARY_REMEDY}"
+                )
+                return self._marked_rows(f"column {name}", cells, marks)
+            # Require enough unmarked rows, so that a few slow elections cannot make all the other
+            # rows look like failures.
+            is_confirmed = len(unmarked_ms) > (
+                len(marked_ms) / 4 if has_failure_words else len(marked_ms)
+            )
+            is_confirmed = is_confirmed and _stand_out(
+                marked_ms, unmarked_ms, _SHORTER_FACTOR, _LONGER_FACTOR
+            )
+            is_suggested = unmarked_ms and (has_failure_words or remarks) and not failed
+            if is_confirmed or is_suggested:
+                suspects.append((not is_confirmed, len(marked_ms), min(marks)))
+        if suspects:
+            is_unconfirmed, count, value = min(suspects)
+            evidence = "" if is_unconfirmed else ", whose times are far from all others"
+            self._report_suspect(name, value, counted(count, "row") + evidence, not is_unconfirmed)
+        return set()
+
+    def _report_suspect(
+        self, name: str, value: str, where: str, is_confirmed: bool = False
+    ) -> None:
+        problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
+        criterion = quoted(f"{name}={value}")
+        remedy = f"if so, add --failed-if {criterion}; {_ORDINARY_REMEDY}"
+        if self.is_latency:
+            remedy = "if so, delete these rows"
+            is_confirmed = False
+        self.table.report_ambiguity(
+            f"{problem} may mark a failure in {where}; {remedy}", is_confirmed
+        )
+
+
+def column_named(heading: str, names: Sequence[str]) -> int | None:
+    """Return the index of the column with a heading, or with a number that counts from 1."""
+    accepted = [name.lower() for name in names]
+    accepted += [str(i + 1) for i in range(len(names))]
+    return accepted.index(heading.lower()) % len(names) if heading.lower() in accepted else None
+
+
+def as_option(names: Sequence[str], *columns: int) -> str:
+    """Return the columns as one word for a shell. An unusable heading becomes a number."""
+    words = []
+    for i in columns:
+        is_usable = column_named(names[i], names) == i and not re.search(r",|\s\s", names[i])
+        words.append(names[i] if is_usable else str(i + 1))
+    return quoted(",".join(words))
+
+
+def _topic(heading: str) -> str:
+    return _AFFIXES.sub("", " ".join(split_words(heading)))
+
+
+def _documented_marks(heading: str, values: set[str]) -> set[str]:
+    """Return the values that mark a failure under a documented heading."""
+    topic = _topic(heading)
+    filled = {cell for cell in values if cell.lower() not in _NO_VALUE}
+    false = {cell for cell in filled if parse_bool(cell) is False}
+    is_flag = all(parse_bool(cell) is not None for cell in filled)
+    if _EXIT_CODE.fullmatch(topic):
+        http_ok = {"200"} if topic.startswith("err") else set()
+        return {cell for cell in filled - false - http_ok if not _SUCCESS.fullmatch(cell)}
+    # A count of 1 in every row is the number of faults that were injected.
+    is_count = topic in ("failures", "fails") and filled - false != values
+    if is_flag and (is_count or FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
+        return false if _SUCCESS.fullmatch(topic) else filled - false
+    # A column "failure" that is never empty names the fault that was injected.
+    names_failures = FAILURE.fullmatch(topic) and (
+        filled != values or all(map(_is_failure, filled))
+    )
+    if _ERROR.fullmatch(topic) or names_failures:
+        messages = (cell for cell in filled - false if not _QUANTITY.fullmatch(cell))
+        return {message for message in messages if not _SUCCESS.fullmatch(message)}
+    # Under the remaining headings, 0 may be the id of a server or the code of a success.
+    denials = {cell for cell in false if cell.isalpha()} if is_flag else set()
+    if _LEADER.fullmatch(topic) and filled:
+        return denials | {cell for cell in values if cell.lower() in _NO_LEADER}
+    if _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic):
+        return denials | _failed_statuses(filled)
+    # A longer heading, such as first_write, names the outcome of something else.
+    others = {cell for cell in filled if not _SUCCESS.fullmatch(cell)}
+    is_status = " " not in topic and others != filled and all(map(_is_failure, others))
+    return others if is_status else set()
+
+
+def _failed_statuses(values: set[str]) -> set[str]:
+    is_http = all(re.fullmatch(r"20\d|[45]\d\d", cell) for cell in filter(is_number, values))
+    failed = {cell for cell in values if _is_failure(cell)}
+    if is_http:
+        failed |= {cell for cell in values if cell.isdecimal() and cell[0] != "2"}
+    return failed
+
+
+def _is_failure(cell: str) -> bool:
+    """Return whether a cell is a word for failure, possibly with a reason: failed_to_elect."""
+    word = re.split(r"[:(]|(?<=failed)[ _](?!over)", cell.lower())[0].strip()
+    return bool(
+        FAILURE.fullmatch(word.removesuffix("s"))
+        or FAILURE.fullmatch(word)
+        or NEVER.fullmatch(cell)
+    )
+
+
+def _likely_marks(heading: str, values: set[str]) -> set[str]:
+    """Return the marks of a column that resembles a documented one, such as leader_error."""
+    for word in split_words(heading):
+        if _SUCCESS.fullmatch(word):
+            return _documented_marks("success", values)
+        if FAILURE.fullmatch(word.removesuffix("s")):
+            return _documented_marks("failure", values)
+    has_successes = any(map(_SUCCESS.fullmatch, values))
+    return _failed_statuses(values) if has_successes else set()
+
+
+def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
+    """Return each value of a flag or of a status, or else the values that mean "no leader"."""
+    is_flag = all(parse_bool(cell) is not None or not cell for cell in values)
+    if set(split_words(heading)) & {"split", "round", "rounds", "retries"}:
+        return []  # These columns explain why some elections take a multiple of the timeout.
+    if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
+        return [{cell} for cell in values if not _SUCCESS.fullmatch(cell)]
+    return [{cell} for cell in values if cell.lower() in _NO_VALUE or cell.lower() in _NO_LEADER]
+
+
+def _stand_out(
+    marked_ms: Sequence[float], unmarked_ms: Sequence[float], shorter: float, longer: float
+) -> bool:
+    """Return whether the marked times look like aborted runs: very short, or at a time limit."""
+    short_ms = min(unmarked_ms) / shorter
+    if not (late := [ms for ms in marked_ms if ms >= short_ms]):
+        return True
+    # One or two times show a limit only if they are near a multiple of 5 s.
+    limit_ms = min(late) if len(late) > 2 else min(late) // 5000 * 5000
+    return min(late) > longer * max(unmarked_ms) and max(late) < _LIMIT_SPREAD * limit_ms
+
+
+def _value(cell: str) -> object:
+    """Return a value that is equal for different spellings, such as 1, 1.0 and True."""
+    if is_number(cell) and cell[-1].isdigit() and (number := numbers_in([cell])[0]):
+        return number[0]
+    if cell.lower() == "null":  # The null of JSON is read as an empty cell.
+        return ""
+    return cell.lower() if parse_bool(cell) is None else parse_bool(cell)

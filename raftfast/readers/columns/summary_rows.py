@@ -1,0 +1,277 @@
+"""Separates the samples in a column from summary rows, such as totals and averages."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from functools import cached_property
+from itertools import pairwise
+from statistics import median, pstdev, stdev
+
+from ..._util.error_messages import show
+from ..._util.wording import counted
+from ..tables.cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in, unit_words
+from ..tables.text_tables import Row, TextTable, counts_up
+from .headings import ChosenColumn, Wanted
+
+_SUMMARY_MAX = 30
+_SAMPLES_MIN = 3
+_DIGITS = "0123456789"
+_WARM_UP = re.compile(r"warm.?up", re.IGNORECASE)
+_DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
+
+
+def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[Row]:
+    """Return the rows that contain samples, and report the other rows as left out.
+
+    A row with more cells than headings is rejected, and so is an unlabelled final sum or mean.
+    """
+    rows = table.rows
+    if column.heading is not None:
+        repeated = [row for row in rows if row.cell(column.at) == column.name]
+        table.left_out["repeated heading"] += [""] * len(repeated) if column.name else []
+        if repeated and table.titles:
+            above = (row for row, below in pairwise(rows) if below.cell(column.at) == column.name)
+            table.sections |= {row.line: row.text for row in above if _is_title(row)}
+        rows = [row for row in rows if row.cell(column.at) != column.name or not column.name]
+    _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
+    if table.width == 1:
+        return _drop_trailing_remarks(table, rows, wanted)
+    labelled = _Rows(rows, column.at)
+    summary_rows = labelled.summaries()
+    for i in () if wanted.trusts_rows else labelled.ambiguous:
+        problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
+        if i < labelled.last_numbered:
+            raise table.file.fail(f"{problem}; {_remedy(wanted, 'number it')}", rows[i].line)
+        table.report_ambiguity(f"{problem}, and is left out; {_remedy(wanted, 'number it')}")
+        summary_rows.add(i)
+    summaries = sorted(summary_rows)
+    untimed = (i for i in summaries if not is_number(rows[i].cell(column.at)))
+    strays = (rows[i] for i in untimed if i < labelled.last_numbered)
+    table.strays += (row.text for row in strays if row.line not in table.sections)
+    table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
+    table.fields += (rows[i].text for i in summaries if rows[i].filled > 1)
+    return [rows[i] for i in sorted(set(range(len(rows))).difference(summaries))]
+
+
+def _is_title(row: Row) -> bool:
+    return row.filled == 1 and row.is_text and not NEVER.fullmatch(row.text)
+
+
+def _remedy(wanted: Wanted, edit: str) -> str:
+    option = 'rows = "all"' if wanted.is_latency else "--failed-if none"
+    return f"to count the row, {edit} or add {option}, and otherwise delete it"
+
+
+def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
+    def pattern(row: Row) -> tuple[bool, ...]:
+        return tuple(map(is_number, row.cells[:width]))
+
+    wide = [row for row in rows if row.cell(width)]
+    usual = {pattern(row) for row in rows if not row.cell(width)} if wide else set()
+    for row in wide:
+        # Accept extra cells caused by a comma in a trailing remark, as they displace no numbers.
+        if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
+            problem = f"has {len(row.cells)} cells for {counted(width, 'heading')}"
+            remedy = "name every column, and put numbers that have a comma in quotes"
+            raise table.file.fail(f"{problem}; {remedy}", row.line)
+
+
+def _drop_trailing_remarks(table: TextTable, rows: list[Row], wanted: Wanted) -> list[Row]:
+    """Drop remarks below a single column, such as "Mean: 1281" or "Source: our own"."""
+    end = len(rows)
+    while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):
+        end -= 1
+    table.left_out["row"] += [row.text for row in rows[end:]]
+    rows = rows[:end]
+    is_checked = end > _SAMPLES_MIN + 1 and not wanted.trusts_rows
+    if is_checked and (statistic := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
+        problem = f"{rows[-1].text} could be a sample or the {statistic} of those above it"
+        raise table.file.fail(f"{problem}; {_remedy(wanted, 'move it up')}", rows[-1].line)
+    return rows
+
+
+def _is_remark(text: str) -> bool:
+    label = text.replace(":", " ").replace("=", " ").partition(" ")[0]
+    is_labelled = bool(STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label))
+    is_field = ": " in text and label.isalpha()
+    return not NEVER.fullmatch(text) and (is_labelled or is_field)
+
+
+def _label(row: Row, column: int) -> str:
+    """Return the first non-empty cell of a row outside the column of samples."""
+    return next((cell for i, cell in enumerate(row.cells) if cell and i != column), "")
+
+
+class _Rows:
+    """The labels and the numbers of a table's rows. The methods refer to rows by their indices."""
+
+    def __init__(self, rows: Sequence[Row], column: int) -> None:
+        self._cells = [row.cell(column) for row in rows]
+        self._labels = [_label(row, column) for row in rows]
+        self._counts = Counter(self._labels)
+        self._counters = [row.cell(0 if column else 1) for row in rows]
+        self._texts = [row.text for row in rows]
+        self.last_numbered = 0
+        self.ambiguous: list[int] = []
+        """The rows that `summaries` found to be neither samples nor a known kind of summary."""
+
+    @cached_property
+    def _numbers(self) -> list[tuple[float, int] | None]:
+        return numbers_in(self._cells)
+
+    def summaries(self) -> set[int]:
+        """Return the summary rows. A row for an election without a leader is never a summary."""
+        summary_rows = self._labelled()
+        numbered = self._unnumbered()
+        if numbered is None:
+            summary_rows |= self._last_block(summary_rows)
+        else:
+            summary_rows |= self._recognised(numbered, summary_rows)
+        return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
+
+    def _labelled(self) -> set[int]:
+        """Return the rows that are labelled with the name of a statistic."""
+        statistics = {label for label in self._counts if STATISTIC.fullmatch(label)}
+        labelled: set[int] = set()
+        start = 0
+        for i, label in enumerate(self._labels):
+            if label in statistics:
+                # A label that occurs in several rows may be data, such as an "average" load.
+                is_sure = self._counts[label] == 1 and label != "average"
+                follows = i - 1 in labelled and self._labels[i - 1] != label
+                if is_sure or follows or self._matches_label(i, range(start, i)):
+                    labelled.add(i)
+                start = i + 1
+        # Rows with the same label must either all be summaries or all be samples.
+        others = {label for i, label in enumerate(self._labels) if i not in labelled}
+        return {i for i in labelled if self._labels[i] not in others}
+
+    def _unnumbered(self) -> set[int] | None:
+        """Return the rows that lack the serial number or date that the other rows have.
+
+        The result is None if the rows are neither numbered nor dated.
+        """
+        cells = self._counters
+        numbers = [cell for cell in cells if cell.isdecimal()]
+        if 3 * len(numbers) <= len(cells) or not (counts_up(numbers) or counts_up(numbers[-3:])):
+            numbers = [cell for cell in cells if _DATE.match(cell)]
+            if 2 * len(numbers) <= len(cells):
+                return None
+        last = self.last_numbered = len(cells) - 1 - cells[::-1].index(numbers[-1])
+        return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
+
+    def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
+        """Return the unnumbered rows that are summaries or remarks, rather than samples."""
+        summary_rows = set(labelled)
+        samples = [i for i in range(len(self._cells)) if i not in unnumbered]
+        values = self._values(samples)
+        statistics = []
+        if len(set(values)) >= _SAMPLES_MIN:
+            total = math.fsum(values)
+            statistics = [total, total / len(values), stdev(values), pstdev(values)]
+        for i in sorted(unnumbered - labelled):
+            label = self._labels[i]
+            cell = self._cells[i]
+            has_label = self._counters[i][:1].isalpha() or (
+                label[:1].isalpha() and self._counts[label] == 1
+            )
+            if not is_number(cell):
+                # A second heading must not pass as a remark, because it may change the unit.
+                is_remark = has_label or i - 1 in summary_rows
+                if (
+                    is_remark
+                    and not unit_words(self._texts[i])
+                    and (cell[:1] != "#" or i - 1 in summary_rows)
+                ):
+                    summary_rows.add(i)
+                continue
+            matches = any(self._is_rounded(i, statistic) for statistic in statistics)
+            if has_label and statistics:
+                # A value far below all samples is a measure of their spread.
+                matches |= 2 * max(self._values([i]), default=math.inf) < min(values)
+                matches |= any(
+                    self._is_rounded(i, statistic) for statistic in (median(values), len(values))
+                )
+            is_name = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(
+                label.partition(" ")[0]
+            )
+            is_below = i - 1 in summary_rows and is_number(self._cells[i - 1]) and i > samples[-1]
+            is_statistic = matches and (has_label or i - 1 == samples[-1] or i - 1 in summary_rows)
+            if is_name or _WARM_UP.match(label) or is_below or is_statistic:
+                summary_rows.add(i)
+            elif has_label and not any(map(str.isdigit, label)):
+                self.ambiguous.append(i)
+        return summary_rows
+
+    def _last_block(self, labelled: set[int]) -> set[int]:
+        """Return the block of summary rows at the end of the table.
+
+        The block begins at the first definite summary. It is rejected if any of its rows resembles
+        a sample.
+        """
+        labels = self._labels
+        size = len(labels)
+        top = size
+        while top > max(1, size - _SUMMARY_MAX) and (
+            self._counts[labels[top - 1]] == 1 or top - 1 in labelled or not labels[top - 1]
+        ):
+            top -= 1
+        for i in range(top, size):
+            samples = [j for j in range(i) if j not in labelled]
+            is_name = STATISTIC_OR_NAME.fullmatch(labels[i]) is not None
+            if (
+                i in labelled
+                or (is_name and self._matches_label(i, samples))
+                or self.statistic(i, samples)
+            ):
+                # A label such as "n4" resembles the label of a sample such as "n3".
+                stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
+                unknown = (label for label in labels[i:] if not STATISTIC_OR_NAME.fullmatch(label))
+                if not any(label.rstrip(_DIGITS) in stems for label in unknown):
+                    return set(range(i, size))
+        return set()
+
+    def _values(self, rows: Iterable[int]) -> list[float]:
+        return [number[0] for i in rows if (number := self._numbers[i])]
+
+    def _is_rounded(self, row: int, exact: float) -> bool:
+        value, decimals = self._numbers[row] or (math.nan, 0)
+        return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
+
+    def statistic(self, row: int, above: Sequence[int]) -> str:
+        """Return "sum" or "mean" if a row's value is the sum or mean of the rows in `above`.
+
+        The result is an empty string if there is no match, or if the match could be a coincidence.
+        """
+        values = self._values(above)
+        if len(set(values)) < _SAMPLES_MIN:
+            return ""
+        total = math.fsum(values)
+        if total > 2 * max(values) and self._is_rounded(row, total):
+            return "sum"
+        numbers = [self._numbers[i] for i in (row, *above)]
+        decimals = [number[1] if number else 0 for number in numbers]
+        is_finer = decimals[0] > max(decimals[1:])
+        return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
+
+    def _matches_label(self, row: int, above: Sequence[int]) -> bool:
+        """Return whether a row's value matches the statistic that its label names.
+
+        The statistic is computed from the rows listed in `above`.
+        """
+        values = self._values(above)
+        label = self._labels[row].lower().rstrip(".:")
+        if len(values) < 2:
+            return False
+        # A label such as "p50" is a percentile, unless the previous row is "p49".
+        if label[1:2].isdigit():
+            before = self._labels[above[-1]][1:]
+            is_next = before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
+            return not is_next
+        total = math.fsum(values)
+        named = {"min": [min(values)], "max": [max(values)], "n": [float(len(values))]}
+        exact = named.get(label[:3], [total, total / len(values), median(values), len(values)])
+        return any(self._is_rounded(row, value) for value in exact)

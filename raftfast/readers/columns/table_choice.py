@@ -1,0 +1,260 @@
+"""Chooses the table that holds the samples, among the tables and the lists of a file."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Sequence
+from contextlib import suppress
+
+from ..._util.arguments import add_argument_hint
+from ..._util.command_lines import quoted
+from ..._util.error_messages import listed
+from ...errors import InputError, Notice
+from ..recognition import read_each_table
+from ..tables.cells import is_definite_rate, may_be_time
+from ..tables.json_tables import LIST, joined_lists
+from ..tables.text_tables import Row, TextTable
+from .headings import (
+    ELECTIONS,
+    ChosenColumn,
+    Wanted,
+    find_column,
+    has_times,
+    is_setting,
+    may_hold_elections,
+)
+
+_SUMMARY = re.compile(
+    r"(?:^|[._])(?:mean|avg|average|median|std\w*|p\d+)(?![a-z])|^m(?:in|ax)(?:_.?s)?$",
+    re.IGNORECASE,
+)
+_TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
+_PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
+_NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
+
+
+def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
+    """Choose a table. If JSON records have lists of times instead of one time, join the lists."""
+    try:
+        table, column = _choose(tables, wanted)
+    except InputError:
+        if lists := _choose_lists(tables, wanted):
+            return lists
+        raise
+    are_lists = table.rows[0].cell(column.at) == LIST
+    is_ambiguous = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
+    if are_lists or (wanted.per and is_ambiguous and not column.is_named):
+        return _choose_lists(tables, wanted) or (table, column)
+    return table, column
+
+
+def _choose_lists(
+    tables: Sequence[TextTable], wanted: Wanted
+) -> tuple[TextTable, ChosenColumn] | None:
+    """Return the joined lists of times, if there are any. Raises InputError without --per."""
+    file = tables[0].file
+    candidates = []
+    for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
+        with suppress(InputError):
+            _, column = _choose([table], _strip_table_name(table, wanted) or wanted)
+            column = column._replace(
+                is_named=column.is_named or bool(_strip_table_name(table, wanted))
+            )
+            # A short list such as rpc_ms that is not a table by itself may describe one election.
+            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
+            is_time = column.is_named or (is_likely and not wanted.column)
+            if is_time and table.rows[0].cell(column.at) != LIST and _separating_keys(table):
+                candidates.append((table, column))
+    if not candidates:
+        return None
+    if wanted.per is None:
+        problem = "has a list of times in each record"
+        remedy = f"use --per {_separating_keys(candidates[0][0])} to separate the lists"
+        if tables[1:]:
+            offered = [table.name for table in tables if not is_definite_rate(table.name)]
+            remedy += f", or choose one with --column: {listed(offered)}"
+        raise file.fail(f"{problem}; {remedy}")
+    return _single_choice(candidates, wanted)
+
+
+def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
+    """Append the fields of the enclosing records to each row, and return their keys."""
+    keys = _outer_keys(table)
+    table.file.check_cells(len(keys) * len(rows))
+    for key in keys:
+        for row in rows:
+            row.cells.append(table.outer[row.line - 1].get(key, ""))
+    return keys
+
+
+def _outer_keys(table: TextTable) -> list[str]:
+    keys = dict.fromkeys(key for outer in table.outer for key in outer)
+    return [key for key in keys if not _SUMMARY.search(key)]
+
+
+def _separating_keys(table: TextTable) -> str:
+    """Return a value of --per that separates the joined lists, or "" if their records are alike."""
+    keys: list[str] = []
+    groups = 1
+    for key in _outer_keys(table):
+        tried = [*keys, key]
+        count = len({tuple(map(outer.get, tried)) for outer in table.outer})
+        if count > groups:
+            keys = tried
+            groups = count
+    return quoted(",".join(keys)) if keys else ""
+
+
+def _strip_table_name(table: TextTable, wanted: Wanted) -> Wanted | None:
+    """Remove the table's name from --column. Return None if the option does not name the table."""
+    if wanted.column and f"{wanted.column}.".lower().startswith(f"{table.name}.".lower()):
+        return wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
+    return None
+
+
+def _single_choice(
+    columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
+) -> tuple[TextTable, ChosenColumn]:
+    columns = [(table, column) for table, column in columns if column.is_named] or columns
+    columns = [pair for pair in columns if not may_be_time(pair[1].name)] or columns
+    if len(columns) > 1:
+        choices = listed(table.name for table, _ in columns)
+        problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
+        raise columns[0][0].file.fail(problem)
+    return columns[0]
+
+
+def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
+    names = [table.name for table in tables]
+    for table in tables if tables[1:] else ():
+        if within := _strip_table_name(table, wanted):
+            tables = [table]
+            wanted = within
+            break
+    is_selected = len(tables) < len(names)
+    timed = [table for table in tables if tables[1:] and has_times(table)]
+    table, column = _single_choice(
+        _candidates(tables, timed, wanted, is_selected=is_selected), wanted
+    )
+    if not wanted.column:
+        _warn_if_ambiguous(table, column, timed, wanted)
+    if not table.file.is_json:
+        table.left_out["table"] += [name for name in names if name != table.name]
+    if table.name and table.name != column.name:
+        table.notes.insert(0, f"used the table named {table.name}")
+    return table, column
+
+
+def _candidates(
+    tables: Sequence[TextTable], timed: Sequence[TextTable], wanted: Wanted, *, is_selected: bool
+) -> list[tuple[TextTable, ChosenColumn]]:
+    """Return each table that may hold the samples, with its column.
+
+    `timed` lists the tables that seem to hold times. If a more likely table has no clear column,
+    its error is raised instead of falling back on another table.
+    """
+    failed_tables: list[tuple[TextTable, InputError]] = []
+
+    def checked_column(table: TextTable) -> ChosenColumn:
+        try:
+            column = find_column(table, wanted)
+        except InputError as error:
+            if any(table is other for other in timed):
+                failed_tables.append((table, error))
+            raise
+        is_chosen = is_selected or (wanted.column and column.is_named)
+        if not is_chosen and _is_range(table, column, timed):
+            if _may_be_timeouts(table) and not wanted.column:
+                _warn_of_omission(table, wanted)
+            remedy = f"confirm it with {wanted.option('column')} {quoted(column.name)}"
+            raise table.file.fail(
+                f"{column.name} seems to be a setting; add the times, or {remedy}"
+            )
+        return column
+
+    candidates = read_each_table(tables, checked_column)
+    if failed_tables:
+        alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))
+        if all(_is_less_likely(table, column, alternative) for table, column in candidates):
+            raise error
+    return candidates
+
+
+def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]) -> bool:
+    """Return whether a short JSON list is a setting, such as election_timeout_ms = [150, 300]."""
+    if not table.file.is_json or not table.name or len(table.rows) > 2:
+        return False
+    if column.name not in ELECTIONS:
+        return is_setting(table, column)
+    if not (_may_be_timeouts(table) and any(len(other.rows) > 3 for other in timed)):
+        return False
+    values = _values(table, column)
+    return values == sorted(values) and _seems_configured(table, column)
+
+
+def _may_be_timeouts(table: TextTable) -> bool:
+    # Of the documented headings, only election_ms is also the name of a setting.
+    return table.name.endswith("election_ms") and len(table.rows) <= 2
+
+
+def _is_less_likely(table: TextTable, column: ChosenColumn, alternative: TextTable) -> bool:
+    if column.is_named:
+        return False
+    if is_setting(table, column):
+        return True
+    if len(table.rows) > len(alternative.rows) or _is_convincing(table, column):
+        return False
+    if _TRIALS.search(alternative.name) or not may_hold_elections(column.name):
+        return True
+    return _seems_configured(table, column)
+
+
+def _is_convincing(table: TextTable, column: ChosenColumn) -> bool:
+    """Return whether the name and the length of a column show that it holds measured times."""
+    if column.is_named:
+        return not _may_be_timeouts(table)
+    size = len(table.rows)
+    # A short list such as delays_ms may hold the values of a setting.
+    return size > 2 and may_hold_elections(column.name, unit_suffices=size > 4)
+
+
+def _seems_configured(table: TextTable, column: ChosenColumn) -> bool:
+    """Return whether the key or the values of a short list suggest that a person chose them."""
+    values = _values(table, column)
+    if is_setting(table, column) or _PARAMETERS.search(table.name) or all(map(_is_round, values)):
+        return True
+    # People also choose ranges such as [150, 151], and series such as [64, 128, 256].
+    first, *others = values
+    has_round_minimum = len(others) == 1 and first % 50 == 0 and others[0].is_integer()
+    has_divisor = bool(first and others)
+    are_multiples = has_divisor and all(value % first == 0 for value in others)
+    return has_round_minimum or are_multiples
+
+
+def _is_round(value: float) -> bool:
+    """Return whether a value is a multiple of 5, or is small and has two significant digits."""
+    return value % 5 == 0 or (value < 50 and float(f"{value:.2g}") == value)
+
+
+def _values(table: TextTable, column: ChosenColumn) -> list[float]:
+    matches = (_NUMBER.search(row.cell(column.at)) for row in table.rows)
+    return [float(match[0]) for match in matches if match]
+
+
+def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
+    problem = f"left out {table.name}, which looks like a range of timeouts"
+    remedy = add_argument_hint(
+        f"to read it as times, add {wanted.option('column')} {quoted(table.name)}"
+    )
+    warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
+
+
+def _warn_if_ambiguous(
+    table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
+) -> None:
+    largest = max(timed, key=lambda other: len(other.rows), default=table)
+    if len(largest.rows) > len(table.rows) and not _is_convincing(table, column):
+        problem = f"read the times in {table.name}, although the table {largest.name} is larger"
+        remedy = add_argument_hint(f"confirm or change this choice with {wanted.option('column')}")
+        warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)

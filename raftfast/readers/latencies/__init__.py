@@ -1,0 +1,1 @@
+"""Reads the latencies of networks from saved pings and from tables."""

@@ -1,0 +1,378 @@
+"""Reads latencies between servers or regions from a matrix or from a list of pairs."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from itertools import combinations, permutations
+from pathlib import PurePath
+
+from ..._util.error_messages import Origin, listed, show
+from ..._util.wording import counted, joined
+from ..columns.other_columns import cells_with_units
+from ..columns.outcomes import Outcomes
+from ..reading import Reading, announce
+from ..recognition import read_each_table, tables_in
+from ..tables.cells import (
+    EMPTY,
+    ONE_WAY,
+    ROUND_TRIP,
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    TimeReader,
+    is_number,
+    is_unit,
+    named_unit,
+    rough_times_ms,
+    unit_words,
+)
+from ..tables.text_tables import Row, TextTable, counts_up
+from ..text_files import CELLS_MAX
+from .matrix import Latencies, normalise_name
+
+_WITHIN_MS = 0.5
+_ROUNDED_MS = 2.0
+"""If a round trip is at most this many ms, a 0 in the opposite direction may be due to rounding."""
+_FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
+_TO = re.compile(r"(?:to|dst|dest|destination|target|nach)(?:[ _]\w+|region|node)?", re.IGNORECASE)
+_LATENCY = re.compile(r"rtt|round.?trip|ping|latency|one.?way|delay", re.IGNORECASE)
+_TYPICAL = re.compile(r"avg|average|mean|median|p50", re.IGNORECASE)
+_STATISTICS = re.compile(
+    r"min|max|dev|sd|jitter|loss|p\d|count|sent|rec|best|worst|last", re.IGNORECASE
+)
+_NOT_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
+
+
+def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
+    """Read and report a square table of latencies, whose names and diagonal are optional.
+
+    Round-trip times are halved, and a missing time is taken from the opposite direction.
+    """
+    tables = tables_in(path, at, folder, spaces=True)
+    matrices = read_each_table(tables, lambda table: _read(table, round_trip))
+    if len(matrices) > 1:
+        names = listed(table.name for table, _ in matrices)
+        raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
+    table, (latencies, reading) = matrices[0]
+    others = [other.name for other in tables if other is not table and not other.file.is_json]
+    announce(reading._replace(left_out={**reading.left_out, "table": others}))
+    return latencies
+
+
+def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
+    file = table.file
+    are_pairs = _arrange_pairs(table)
+    _move_names(table.rows)
+    _fill_triangle(table.rows)
+    corner, names, rows = _split_names(table)
+    _check_kind(table, " ".join([corner, *table.titles]), round_trip)
+    width = len(rows[0].cells)
+    for row in rows:
+        if len(row.cells) != width:
+            problem = f"has {counted(len(row.cells), 'cell')}, but the first row has {width}"
+            raise file.fail(problem, row.line)
+    if names and len(names) != width == len(rows):
+        raise file.fail(f"has {counted(len(names), 'heading')} for {counted(width, 'column')}")
+    if len(rows) != width:
+        raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
+    remedy = "name the unit in the first cell, such as RTT (ms)"
+    unit = named_unit(file, corner, table.captions, remedy)
+    cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
+    times = TimeReader(file, cells, unit=unit, is_latency=True)
+
+    labels = [f"{i + 1} ({names[i]})" if names else str(i + 1) for i in range(width)]
+
+    def where(i: int, j: int) -> str:
+        return f"row {labels[i]}, column {labels[j]}: "
+
+    def row_ms(i: int, row: Row) -> list[float | None]:
+        return [
+            None if cell.lower() in EMPTY else times.required_ms(cell, row.line, where(i, j))
+            for j, cell in enumerate(row.cells)
+        ]
+
+    cells_ms = [row_ms(i, row) for i, row in enumerate(rows)]
+    _clear_zero_triangle(table, cells_ms, round_trip)
+    if not are_pairs:
+        _check_diagonal(table, cells_ms, rows)
+    factor = 0.5 if round_trip else 1.0
+    matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
+    for i, j in permutations(range(width), 2):
+        time_ms = cells_ms[j][i] if round_trip and cells_ms[i][j] is None else cells_ms[i][j]
+        if time_ms is None:
+            raise file.fail(f"{where(i, j)}the latency is missing", rows[i].line)
+        if round_trip and time_ms == 0 and (cells_ms[j][i] or 0.0) > _ROUNDED_MS:
+            problem = (
+                f"a round trip of 0 contradicts the {cells_ms[j][i]:g} ms in the other direction"
+            )
+            raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
+        matrix[i][j] = factor * time_ms
+    times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
+    diagonal_ms = [cells_ms[i][i] or 0.0 for i in range(width)]
+    within_ms = tuple(factor * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
+
+    notes = [*times.notes, *table.notes]
+    if round_trip:
+        notes.append("round trips are halved")
+    if mirrored := sum(cells_ms[i][j] is None for i, j in permutations(range(width), 2)):
+        notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
+    used = {"place": width, "value": sum(ms is not None for row in cells_ms for ms in row)}
+    reading = Reading(file.name, used, None, times.unit, tuple(notes), table.left_out)
+    return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
+
+
+def _check_diagonal(
+    table: TextTable, times_ms: list[list[float | None]], rows: Sequence[Row]
+) -> None:
+    """Raise InputError if a place is clearly further from itself than from another place."""
+    for i, row in enumerate(times_ms):
+        nearest_ms = min((ms for j, ms in enumerate(row) if ms and j != i), default=math.inf)
+        if (row[i] or 0.0) > 1.1 * nearest_ms + _ROUNDED_MS:
+            problem = f"the diagonal has {row[i]:g} ms, but must be the smallest value in its row"
+            remedy = "if each row is a pair of places, begin with the heading from,to,rtt_ms"
+            raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
+
+
+def _clear_zero_triangle(
+    table: TextTable, times_ms: list[list[float | None]], round_trip: bool
+) -> None:
+    """Treat the upper or lower triangle of a matrix as empty if it contains only zeros.
+
+    Raises InputError instead if the matrix contains one-way latencies.
+    """
+    upper = list(combinations(range(len(times_ms)), 2))
+    for half in (upper, [(j, i) for i, j in upper]):
+        is_zero = all(times_ms[i][j] == 0 and times_ms[j][i] for i, j in half)
+        if half and is_zero:
+            if not round_trip:
+                problem = "half of the table is 0, as if messages took no time in one direction"
+                raise table.file.fail(f"{problem}; fill in both halves")
+            for i, j in half:
+                times_ms[i][j] = None
+
+
+def _arrange_pairs(table: TextTable) -> bool:
+    """Convert a list of pairs of places to a matrix. Return whether the table was such a list."""
+    first = table.rows[0]
+    has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
+    heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
+    pairs = [row for row in rows if not any(map(STATISTIC.fullmatch, row.cells[:2]))]
+    if not pairs or not (endpoints := _endpoint_columns(heading, pairs)):
+        return False
+    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(0))]
+    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(1))]
+    width = len(heading or pairs[0].cells)
+    column = _latency_column(table, heading, [i for i in range(width) if i not in endpoints], pairs)
+    headings = heading or [""] * width
+    texts = cells_with_units(table, headings, pairs, column)
+    times_ms = rough_times_ms(texts, None)
+    failed = Outcomes(table, headings, pairs, column, times_ms, is_latency=True).failed()
+    table.warn()
+    latencies: dict[tuple[str, str], str] = {}
+    for index, row in enumerate(pairs):
+        between = (row.cell(endpoints[0]), row.cell(endpoints[1]))
+        if row.cell(width) or not all(between):
+            problem = f"must have {width} cells, among them two names and a latency"
+            raise table.file.fail(problem, row.line)
+        if between in latencies:
+            problem = "has several latencies from {} to {}; must have one, such as the median"
+            raise table.file.fail(problem.format(*between), row.line)
+        cell = latencies[between] = "" if index in failed else texts[index]
+        if cell.lower() not in EMPTY and not is_number(cell):
+            raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
+    names = list(dict.fromkeys(name for between in latencies for name in between))
+    if len(names) ** 2 > CELLS_MAX:
+        raise table.file.fail(f"has {len(names):,} places; at most 2,000 are allowed")
+    table.rows = [Row(first.line, [heading[column] if heading else "", *names])]
+    for name in names:
+        cells = [latencies.get((name, other), "") for other in names]
+        table.rows.append(Row(first.line, [name, *cells]))
+    return True
+
+
+def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
+    """Return the "from" and "to" columns, or None if the table is not a list of pairs."""
+    starts = [i for i, name in enumerate(heading) if _FROM.fullmatch(name)]
+    ends = [i for i, name in enumerate(heading) if _TO.fullmatch(name)]
+    if len(starts) == len(ends) == 1:
+        return starts[0], ends[0]
+    # Numbered servers look like latencies, so rely on the headings to identify them.
+    timed = [
+        i
+        for i, name in enumerate(heading)
+        if _LATENCY.search(name) or unit_words(name) or _TYPICAL.fullmatch(name)
+    ]
+    if timed and timed[0] == 2 and all(cell.isdecimal() for row in rows for cell in row.cells[:2]):
+        return 0, 1
+    width = len(heading or rows[0].cells)
+    named = []
+    for i in range(width):
+        if all(row.cell(i) and _is_name(row.cell(i)) for row in rows):
+            named.append(i)
+    if len(named) < 2 or width < 3:
+        return None
+    first, second = ({row.cell(i) for row in rows} for i in named[:2])
+    # The second column of words could be remarks beside a matrix. Remarks never repeat the names of
+    # the rows.
+    is_matrix = first <= set(heading) and not first & second
+    if is_matrix:
+        return None
+    if first & second or width == 3:
+        return named[0], named[1]
+    return None
+
+
+def _latency_column(
+    table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
+) -> int:
+    """Return the latency column of a list of pairs, and report the other columns as left out."""
+    with_numbers = [i for i in columns if any(is_number(row.cell(i)) for row in rows)]
+    numeric = with_numbers or columns
+    if not numeric:
+        raise table.file.fail("has pairs of places, but no column with their latencies")
+    if len(numeric) > 1 and heading:
+        timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
+        numeric = [i for i in timed if not _NOT_LATENCY.search(heading[i])] or numeric
+    typical = [i for i in numeric if heading and _TYPICAL.search(heading[i])]
+    untypical = [i for i in numeric if i not in typical]
+    if typical and all(_STATISTICS.search(heading[i]) for i in untypical):
+        numeric = [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
+    if len(numeric) > 1:
+        choices = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
+        raise table.file.fail(f"the latencies could be in {choices}; keep only one such column")
+    if heading:
+        table.notes.append(f"the latencies are from column {heading[numeric[0]]}")
+    others = [i for i in columns if i != numeric[0]]
+    table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
+    return numeric[0]
+
+
+def _move_names(rows: Sequence[Row]) -> None:
+    heading, *others = rows
+    if not others or any(len(row.cells) != len(heading.cells) for row in others):
+        return
+    for i in range(1, len(heading.cells)):
+        if {row.cells[i] for row in others} == set(heading.cells) - {heading.cells[i]}:
+            for row in rows if heading.is_text else ():
+                row.cells.insert(0, row.cells.pop(i))
+            return
+
+
+def _fill_triangle(rows: list[Row]) -> None:
+    """Pad the rows of a triangular matrix with empty cells."""
+    lengths = [len(row.cells) for row in rows[1:]]
+    if len(lengths) > 1 and lengths == list(range(lengths[0], lengths[0] + len(lengths))):
+        for row in rows[1:] if _has_names(rows[0].cells) else ():
+            row.cells += [""] * (max(len(rows[0].cells), lengths[-1]) - len(row.cells))
+
+
+def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
+    """Raise InputError if the heading contradicts `round_trip`."""
+    if round_trip and ONE_WAY.search(heading) and not ROUND_TRIP.search(heading):
+        raise table.file.fail("has one-way latencies; use network.matrix_ms")
+    if not round_trip and ROUND_TRIP.search(heading):
+        raise table.file.fail("has round trips; use network.matrix_rtt_ms")
+
+
+def _split_names(table: TextTable) -> tuple[str, list[str], list[Row]]:
+    """Return the top-left cell, the names of the places, and the rows in column order."""
+    rows = table.rows
+    heading: list[str] = []
+    if _has_names(rows[0].cells) or _has_numbered_names(rows):
+        heading = rows[0].cells
+        rows = rows[1:]
+    if not rows:
+        raise table.file.fail("has a heading but no rows")
+    has_row_names = all(len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows)
+    if not has_row_names and not _has_numbered_names(table.rows):
+        if heading and len(heading) != len(rows[0].cells):
+            columns = counted(len(rows[0].cells), "column")
+            problem = f"has {counted(len(heading), 'heading')} for {columns}"
+            raise table.file.fail(problem)
+        return "", heading, rows
+    names = [row.cells[0] for row in rows]
+    rows = [Row(row.line, row.cells[1:]) for row in rows]
+    if not heading:
+        return "", names, rows
+    if wide := [row for row in rows if row.cell(len(rows[0].cells))]:
+        cells = counted(len(wide[0].cells), "cell")
+        problem = f"has {cells}, but the first row has {len(rows[0].cells)}"
+        raise table.file.fail(problem, wide[0].line)
+    corner = heading[0] if len(heading) > len(rows[0].cells) else ""
+    # If every column name ends with the same unit, use that unit for the whole table.
+    parts = [name.removesuffix(")").rpartition(" (") for name in heading[-len(rows[0].cells) :]]
+    units = {unit for _, _, unit in parts}
+    if len(units) == 1 and parts[0][0] and is_unit(parts[0][2]):
+        corner = f"{corner} ({parts[0][2]})"
+        heading = [name for name, _, _ in parts]
+    return corner, *_align_rows(table, heading[-len(rows[0].cells) :], names, rows)
+
+
+def _align_rows(
+    table: TextTable, columns: list[str], names: list[str], rows: list[Row]
+) -> tuple[list[str], list[Row]]:
+    """Return the names and the rows in column order, without summary rows or columns."""
+    column_keys = [normalise_name(name) for name in columns]
+    row_keys = [normalise_name(name) for name in names]
+
+    def is_summary(name: str) -> bool:
+        if STATISTIC_OR_NAME.fullmatch(name) and name in column_keys and name in row_keys:
+            # A row of minima or maxima repeats values from the other rows. The row for a server
+            # named "max" does not.
+            named_row = rows[row_keys.index(name)]
+            cells = [(i, cell) for i, cell in enumerate(named_row.cells) if is_number(cell)]
+            others = [row for row in rows if row is not named_row]
+            repeated = [any(row.cell(i) == cell for row in others) for i, cell in cells]
+            return len(rows) > 3 and len({cell for _, cell in cells}) > 2 and all(repeated)
+        return bool(STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name))
+
+    if column_keys == row_keys and not any(map(is_summary, row_keys)):
+        return columns, rows  # This also allows duplicate names.
+    kept = []
+    for i, name in enumerate(column_keys):
+        if is_summary(name):
+            continue
+        if name in row_keys or not _is_remark(rows, i):
+            kept.append(i)
+    lines = {name: row for name, row in zip(row_keys, rows, strict=True) if not is_summary(name)}
+    if len(lines) < sum(not is_summary(name) for name in row_keys):
+        raise table.file.fail("has several rows with the same name")
+    table.left_out["other column"] += [name for i, name in enumerate(columns) if i not in kept]
+    table.left_out["row"] += [name for name in names if normalise_name(name) not in lines]
+    if len(kept) == len(lines) and {column_keys[i] for i in kept} != lines.keys():
+        shown = f"columns are {listed(columns)}, rows {listed(names)}"
+        raise table.file.fail(f"{shown}; must have the same names")
+    if len(kept) != len(lines):
+        return columns, rows  # The caller reports that the table is not square.
+    ordered = [lines[column_keys[i]] for i in kept]
+    rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
+    return [columns[i] for i in kept], rows
+
+
+def _is_remark(rows: list[Row], column: int) -> bool:
+    """Return whether a column has words instead of latencies."""
+    return all(_is_name(row.cells[column]) for row in rows if len(row.cells) > column)
+
+
+def _is_name(cell: str) -> bool:
+    is_word = cell.isalpha() and cell.lower() != "nan"  # "x" and "NA" can be names.
+    return is_word or not (cell.lower() in EMPTY or is_number(cell))
+
+
+def _has_names(cells: Sequence[str]) -> bool:
+    """Return whether a row consists of names. Its first cell may be empty."""
+    has_corner = len(cells) > 1 and cells[0].lower() in EMPTY
+    return all(map(_is_name, cells[1:] if has_corner else cells))
+
+
+def _has_numbered_names(rows: Sequence[Row]) -> bool:
+    """Return whether the first row and the first column are numeric labels, not latencies."""
+    first = rows[0].cells
+    side = [row.cells[0] for row in rows[1:]]
+    if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
+        return False
+    diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
+    # If the diagonal is empty, the first row could also be latencies. Accept it as labels only if
+    # it counts up from 0 or 1.
+    return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)

@@ -1,0 +1,1 @@
+"""Parses text, JSON and workbooks into tables of cells."""

@@ -1,0 +1,412 @@
+"""Parses text tables in the formats that spreadsheets, terminals, programs and people produce."""
+
+from __future__ import annotations
+
+import csv
+import re
+import warnings
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import takewhile
+
+from ..._util.arguments import add_argument_hint
+from ...errors import Notice
+from ..text_files import TextFile
+from .cells import NEVER, is_number, is_unit
+
+_SEPARATORS = "|;\t,"
+_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
+_COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')
+_STATES_UNIT = re.compile(
+    r"^\W*(?:all |in |units?\b)|\b(?:times?|values|numbers|figures|latenc\w+|rtts?|trips?)"
+    r"(?: are| is)?(?: \w+e[dn]| shown)? (?:in |[(\[])",
+    re.IGNORECASE,
+)
+_NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
+"""Matches a header row whose first column is called "#", which must not be read as a comment."""
+_MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
+_EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
+_SETTING = re.compile(r"[^\W\d][^\d:=,;|\t]{0,60}[:=] *\d[^ ,;|\t]*(?: \w+)?[\s,;]*")
+"""Matches a line such as "timeout: 1000". Above the times, it is not a failed election."""
+_CELL_LINES_MAX = _SETTINGS_MAX = 20
+_WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
+"""A translation table that converts full-width characters to ASCII and removes zero-width
+spaces."""
+_BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
+"""A translation table for the box-drawing characters that terminals put around cells."""
+_LIST = re.compile(r"\[([^\[\]{}]*)\]")
+
+_Lines = list[tuple[int, list[str]]]
+"""A list of (line index, cells) pairs."""
+
+
+@dataclass(slots=True)
+class Row:
+    """The cells of a line, without quotes, emphasis or surrounding spaces."""
+
+    line: int
+    cells: list[str]
+
+    @property
+    def filled(self) -> int:
+        return sum(map(bool, self.cells))
+
+    @property
+    def text(self) -> str:
+        """The non-empty cells, joined by spaces."""
+        return " ".join(filter(None, self.cells))
+
+    @property
+    def is_text(self) -> bool:
+        """Whether the row contains no numbers."""
+        return not any(map(is_number, self.cells))
+
+    def cell(self, column: int) -> str:
+        """Return the cell in a column, or an empty string if the row is too short."""
+        return self.cells[column] if column < len(self.cells) else ""
+
+
+@dataclass
+class TextTable:
+    """The rows of a table and the text that surrounds them.
+
+    Attributes:
+        file: The file that contains the table.
+        rows: The rows of the table.
+        name: The name of the table's sheet, or the table's path in a JSON document.
+        titles: The lines of text above the table.
+        sections: The titles of all tables whose rows this table joins, by their line.
+        comments: The comments above the table.
+        notes: Remarks for the `Reading` of the file.
+        left_out: The labels of unused parts, for the `Reading` of the file.
+        fields: The other fields of a JSON document, each as "key: value".
+        strays: The rows that were left out, although they are not summaries.
+        ambiguities: The warnings to issue if the table is used.
+        is_hidden: Whether the table is a hidden sheet.
+        document: The JSON document that contains the table.
+        unselected: The rows of other groups, which still show how the file writes its numbers.
+        outer: The fields of the records around each row, if the table joins several JSON lists.
+    """
+
+    file: TextFile
+    rows: list[Row]
+    name: str = ""
+    titles: list[str] = field(default_factory=list)
+    comments: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    fields: list[str] = field(default_factory=list)
+    strays: list[str] = field(default_factory=list)
+    ambiguities: list[str] = field(default_factory=list)
+    is_hidden: bool = False
+    document: object = None
+    outer: list[dict[str, str]] = field(default_factory=list)
+    unselected: list[Row] = field(default_factory=list)
+    sections: dict[int, str] = field(default_factory=dict)
+
+    @property
+    def width(self) -> int:
+        return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
+
+    @property
+    def captions(self) -> list[str]:
+        """The text above the table, and any line below it that states the unit of the values."""
+        below = (
+            text for kind in ("note", "row", "comment") for text in self.left_out.get(kind, ())
+        )
+        return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
+
+    def report_ambiguity(
+        self, problem: str, is_confirmed: bool = False, line: int | None = None
+    ) -> None:
+        """Raise InputError if the data confirm the problem, and otherwise keep it for `warn`."""
+        if is_confirmed:
+            raise self.file.fail(problem, line)
+        self.ambiguities.append(problem)
+
+    def warn(self) -> None:
+        for problem in self.ambiguities:
+            warnings.warn(f"warning: {self.file.name}: {add_argument_hint(problem)}", Notice, 2)
+
+    def take_titles(self, count: int) -> None:
+        texts = [row.text for row in self.rows[:count]]
+        self.sections |= {row.line: row.text for row in self.rows[:count]}
+        self.titles += texts
+        self.left_out["title"] += texts
+        del self.rows[:count]
+
+    def trim(self) -> TextTable:
+        """Remove empty rows and columns, plus the titles and footnotes of a multi-column table."""
+        rows = self.rows = [row for row in self.rows if row.filled]
+        if not rows:
+            raise self.file.fail("is empty")
+        self._leave_out_empty_columns()
+        if self.width > 1:
+            self.take_titles(_count_titles(rows))
+            self._join_units()
+            self._leave_out_notes()
+            self._leave_out_empty_columns()
+        return self
+
+    def _join_units(self) -> None:
+        """Merge a row of units into the header row above it."""
+        rows = self.rows
+        if len(rows) > 2 and rows[0].is_text and _lacks_units(rows[1].cells):
+            self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
+        if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
+            marks = [
+                cell for cell in rows[1].cells if not is_unit(cell) and any(map(str.isalnum, cell))
+            ]
+            if not marks and not is_unit(rows[1].cells[0]):
+                for i, cell in enumerate(rows.pop(1).cells[: len(rows[0].cells)]):
+                    rows[0].cells[i] += f" ({cell.strip('()[]')})" if is_unit(cell) else ""
+
+    def _leave_out_notes(self) -> None:
+        rows = self.rows
+        names = set(rows[0].cells)
+        while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
+            if rows[-1].text in names or NEVER.fullmatch(rows[-1].text) or rows[-1].text[0] == "#":
+                break  # This is the end of a triangular matrix, a failed election or an error.
+            if rows[-1].cells[0] and any(
+                _is_like(rows[-1].text, row.cells[0]) for row in rows[-4:-1]
+            ):
+                break  # This is a data row whose value is missing.
+            self.left_out["note"].insert(0, rows.pop().text)
+
+    def _leave_out_empty_columns(self) -> None:
+        used = sorted({i for row in self.rows for i, cell in enumerate(row.cells) if cell})
+        if len(used) < max(len(row.cells) for row in self.rows):
+            for row in self.rows:
+                size = len(row.cells)
+                row.cells = [row.cells[i] for i in takewhile(size.__gt__, used)]
+
+
+def _is_like(label: str, other: str) -> bool:
+    return re.sub(r"\d+", "0", label) == re.sub(r"\d+", "0", other)
+
+
+def _lacks_units(cells: Sequence[str]) -> bool:
+    """Return whether a row has only dashes and blanks. A failed run would still have its number."""
+    return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
+
+
+def _count_titles(rows: Sequence[Row]) -> int:
+    at = 0
+    while at + 2 < len(rows) and rows[at].is_text and rows[at + 1].is_text:
+        if rows[at].filled >= rows[at + 1].filled > 1 or rows[at].filled > 1 >= rows[at + 1].filled:
+            break
+        at += 1
+    while at + 1 < len(rows) and rows[at].filled < 2 and rows[at].is_text:
+        if not rows[at].cells[0] and not rows[at + 1].is_text:
+            break  # This is a header row whose index column has no heading.
+        at += 1
+    return at
+
+
+def counts_up(cells: Sequence[str]) -> bool:
+    if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
+        return False
+    return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
+
+
+def split_table(file: TextFile, *, spaces: bool) -> TextTable:
+    """Parse the table in a text file, and report comments, titles and footnotes as left out.
+
+    Cells may be separated by semicolons, tabs, commas, bars or white space, or form a bracketed
+    list. With `spaces`, "1 240" is never one number.
+    """
+    if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
+        raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
+    table = TextTable(file, [])
+    lines: list[tuple[int, str]] = []
+    separators = _SEPARATORS
+    is_markdown = any(map(_is_markdown_line, file.lines))
+    for number, line in enumerate(_normalised_lines(file), 1):
+        if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
+            separators = match[1] if match[1] not in '"\r\n' else separators
+            continue
+        if "#" in line and (start := _start_of_comment(line)) is not None:
+            comment = line[start:].strip("# \t,;")
+            table.left_out["comment"].append(comment)
+            table.comments += [] if lines else [comment]
+            if start == 0 and is_markdown:
+                table.sections[number] = comment
+            line = line[:start]  # noqa: PLW2901
+        if line.strip() and not _is_markdown_line(line):
+            lines.append((number, line))
+    if not lines:
+        raise file.fail("has comments but no numbers")
+    settings = list(takewhile(lambda line: _SETTING.fullmatch(line[1]), lines[:_SETTINGS_MAX]))
+    if not any(_SETTING.fullmatch(line) for _, line in lines[len(settings) :][:1] or lines):
+        table.titles += (line.strip(" ,;\t") for _, line in settings)
+        table.left_out["title"] += table.titles
+        del lines[: len(settings)]
+    marks = _SEPARATORS + (" " if spaces else "")
+    file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
+    cells = _split([line for _, line in lines], separators, spaces)
+    table.rows = [Row(lines[i][0], list(map(clean_cell, row))) for i, row in cells]
+    _keep_missing_values(table.rows)
+    return table.trim()
+
+
+def _start_of_comment(line: str) -> int | None:
+    """Return where the comment in a line starts. A # within quotes is data (RFC 4180)."""
+    match = _COMMENT.search(_QUOTED.sub(lambda quoted: quoted[0].replace("#", "_"), line))
+    return match.start() if match and not _NUMBER_HEADING.match(line) else None
+
+
+def _keep_missing_values(rows: Sequence[Row]) -> None:
+    """Mark the empty cells of a single column so that they are not dropped as blank lines.
+
+    pandas writes such a cell as a pair of double quotes.
+    """
+    numbers = [i for i, row in enumerate(rows) if len(row.cells) != 1 or not row.is_text]
+    if numbers and all(len(row.cells) == 1 for row in rows):
+        first = max((i for i in range(numbers[0]) if rows[i].filled), default=-1)
+        has_notes = any(row.filled and not NEVER.match(row.text) for row in rows[numbers[-1] + 1 :])
+        for row in rows[first + 1 : numbers[-1] if has_notes else None]:
+            row.cells[0] = row.cells[0] or "-"
+
+
+def _normalised_lines(file: TextFile) -> Sequence[str]:
+    """Return the lines with box-drawing characters replaced, or one line per item of a list."""
+    text = "\n".join(file.lines)
+    if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
+        rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)] or [""]
+        lines = rows if len(rows) > 1 else re.split("[, ]+", rows[0])
+        TextFile(file.name, file.origin, tuple(lines)).check_lines()
+        return lines
+    file.check_lines()
+    return text.translate(_BOX).split("\n") if any(map(text.__contains__, "│┃║")) else file.lines
+
+
+def _is_markdown_line(line: str) -> bool:
+    """Return whether a line is a Markdown code fence or the rule below a header row."""
+    return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
+
+
+def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
+    """Split lines into cells, using the separator that gives the most lines of equal width."""
+    best = 0.0
+    chosen = ""
+    cells = [(i, [text]) for i, text in enumerate(texts)]
+    unquoted = _QUOTED.sub("", "\n".join(texts))
+    for separator in separators:
+        if separator in unquoted:
+            split = _cells(texts, separator)
+            if (fraction := _regular_fraction(split, separator)) > best:
+                best = fraction
+                chosen = separator
+                cells = split
+    may_have_words = re.search(r'[ \t"]', "".join(texts))
+    if may_have_words and (not chosen or (chosen == "," and _has_decimal_commas(texts))):
+        words = [(i, _words(text)) for i, text in enumerate(texts)]
+        fraction = _regular_fraction(words, " ")
+        if fraction and fraction >= best and (spaces or _are_columns(texts, words)):
+            return words
+    # Strip trailing separators, which a spreadsheet adds even to a single column.
+    return cells if chosen else [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
+
+
+def _words(text: str) -> list[str]:
+    """Split a line at spaces and tabs, keeping each unit attached to the preceding word."""
+    words: list[str] = []
+    for word in re.findall(r'"[^"]*"|[^ \t]+', text):
+        if words and is_unit(word) and word != "min" and (is_number(words[-1]) or word[0] in "(["):
+            words[-1] += f" {word}"
+        else:
+            words.append(word)
+    return words
+
+
+def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
+    """Return whether spaces separate columns, rather than thousands as in "1 240"."""
+    rows = [row for _, row in words if any(map(is_number, row))]
+    wide = [row for row in rows if len(row) > 1]
+    if 2 * len(wide) <= len(rows) or len(texts) < 2:
+        return False
+    if not all(is_number(clean_cell(" ".join(row))) for row in wide):
+        return True
+    # A single heading, or a number below 1000, suggests that there is only one column.
+    above = [row for _, row in words[: len(words) - len(rows)]]
+    is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
+    if above and is_unit(above[-1][-1]) and not COUNTER.fullmatch(above[-1][0]):
+        is_single = True
+    is_counted = counts_up([row[0] for row in wide]) and len(wide) > 2
+    return is_counted or not is_single
+
+
+COUNTER = re.compile(
+    r"#|no\.?|nr\.?|n|i|id|idx|index|run|trial|test|iter(?:ation)?|attempt|round|step|seed|terms?"
+    r"|nodes?|servers?|leader|port|pid|epoch|timestamp|count|size"
+    r"|.*[ _](?:id|term|count|node|seed|index|size)",
+    re.IGNORECASE,
+)
+"""Matches the headings of numeric columns that contain counters or ids rather than times."""
+
+
+def _cells(texts: list[str], separator: str) -> _Lines:
+    """Split lines into cells at a separator. A quoted cell can span several lines."""
+    reader = csv.reader(texts, delimiter=separator, skipinitialspace=True)
+    cells = []
+    start = 0
+    try:
+        for row in reader:
+            end = reader.line_num
+            is_open = end - start > 1 and "".join(texts[start:end]).count('"') % 2
+            if is_open or end - start > _CELL_LINES_MAX:
+                raise csv.Error  # A quote is not closed.
+            cells.append((start, row))
+            start = end
+    except csv.Error:
+        cells = [(i, text.split(separator)) for i, text in enumerate(texts)]
+    barred = [row for _, row in cells if len(row) > 1]
+    outer_cells = (row[0].strip() or row[-1].strip() for row in barred)
+    if separator == "|" and not any(outer_cells):
+        return [(i, row[1:-1] or row) for i, row in cells]  # Markdown has bars at both ends.
+    return cells
+
+
+def _regular_fraction(lines: _Lines, separator: str) -> float:
+    """Return the fraction of lines with the most common width, or 0 if there is no table."""
+    cells = [row for _, row in lines]
+    titles = 0
+    for row in cells:
+        if len(row) != 1 or is_number(row[0]):
+            break
+        titles += 1
+    body = cells[titles:] or cells
+    width, count = Counter(map(len, body)).most_common(1)[0]
+    if separator == "|" and width == 1:  # A single column in Markdown.
+        return count / len(cells)
+    if separator == "," and len(cells[0]) == 1 and _is_one_column(body):
+        return 0.0
+    return 0.0 if width < 2 or 2 * count < len(body) else count / len(cells)
+
+
+def _is_one_column(rows: Sequence[list[str]]) -> bool:
+    """Return whether all commas in the rows are part of numbers, as in 120,5."""
+    is_counted = len(rows) > 2 and counts_up([row[0] for row in rows])
+    if is_counted:
+        return False
+    return all(len(row) == 1 or is_number(",".join(row)) for row in rows)
+
+
+def _has_decimal_commas(texts: list[str]) -> bool:
+    """Return whether all commas are between digits, as in "0 67,5 155,25"."""
+    return not any(re.search(r"(?<!\d),|,(?!\d)", text) for text in texts)
+
+
+def clean_cell(cell: str) -> str:
+    """Return a cell without quotes, emphasis or unusual spaces."""
+    if cell.isascii() and cell.replace(".", "").isalnum():
+        return cell
+    if not cell.isascii():
+        cell = cell.translate(_WIDE)
+    cell = " ".join(cell.split())
+    if cell[:1] in ('"', "'") and cell[-1:] == cell[:1]:
+        cell = cell[1:-1].strip()
+    match = _EMPHASIS.fullmatch(cell)
+    return match[2].strip() if match else cell

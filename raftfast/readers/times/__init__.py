@@ -1,0 +1,1 @@
+"""Selects, groups and names the measured times of elections and benchmarks."""

@@ -1,0 +1,51 @@
+"""Gives each benchmark the same name in all files.
+
+A benchmark keeps its short name unless another benchmark shares it, for example in another Go
+package.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from typing import Protocol, TypeVar
+
+from ..method import Method
+
+
+class Measured(Protocol):
+    @property
+    def method(self) -> Method: ...
+
+
+_Times = TypeVar("_Times", bound=Measured)
+
+
+def disambiguate_names(files: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]]:
+    """Rename the benchmarks in one side's files, so that distinct benchmarks are never pooled."""
+    meanings: dict[str, set[str]] = defaultdict(set)
+    for benchmarks in files:
+        for name, times in benchmarks.items():
+            if times.method.full_name:
+                meanings[name].add(times.method.full_name)
+    ambiguous = [full_names for full_names in meanings.values() if len(full_names) > 1]
+    return _apply_full_names(files, set(meanings).union(*ambiguous))
+
+
+def match_names(sides: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]]:
+    """Give a benchmark its full name on all sides if any side needs that name.
+
+    Otherwise the short names are matched, because two versions of a package or of a program often
+    have different names.
+    """
+    return _apply_full_names(sides, {name for side in sides for name in side if name})
+
+
+def _apply_full_names(
+    groups: Sequence[Mapping[str, _Times]], needed: Collection[str]
+) -> list[dict[str, _Times]]:
+    def renamed(name: str, times: _Times) -> str:
+        full_name = times.method.full_name
+        return full_name if full_name and full_name in needed else name
+
+    return [{renamed(name, times): times for name, times in group.items()} for group in groups]

@@ -1,0 +1,1 @@
+"""Faults: the events of a scenario, and the built-in scenarios that consist of them."""

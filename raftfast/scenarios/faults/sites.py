@@ -1,0 +1,46 @@
+"""The place that the built-in scenario site-loss takes down, and the places needed for a quorum."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ..schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
+
+SITE_LOSS = "site-loss"
+PLACES = "network.places"
+PLACE_KEYS = (PLACES, "network.matrix_ms", "network.matrix_rtt_ms", "network.latency_ms")
+"""The keys that decide whether the servers have places, and which ones."""
+
+
+def servers_in(place: str, cluster: Cluster, places: Sequence[str]) -> list[int]:
+    """Return the running servers of a place."""
+    return [server for server in cluster.running if places[server] == place]
+
+
+def lost_place(cluster: Cluster, places: Sequence[str]) -> str:
+    """Return the leader's place, or else the place with most running voters (ties by name)."""
+    if cluster.leader in cluster.running:
+        return places[cluster.leader]
+    voters = _running_voters(cluster, places)
+    return max(sorted(voters), key=voters.__getitem__)
+
+
+def find_place(servers: Sequence[int], cluster: Cluster, places: Sequence[str]) -> str:
+    """Return the place whose running servers are exactly these, or ""."""
+    return next((place for place in places if servers_in(place, cluster, places) == servers), "")
+
+
+def vital_places(cluster: Cluster, places: Sequence[str]) -> list[str]:
+    """Return the places without which the running voters have no quorum, sorted by name."""
+    voters = _running_voters(cluster, places)
+    spare = sum(voters.values()) - cluster.votes_needed
+    return sorted(place for place, count in voters.items() if count > spare)
+
+
+def _running_voters(cluster: Cluster, places: Sequence[str]) -> dict[str, int]:
+    counts = dict.fromkeys(places, 0)
+    for server in set(cluster.running) & set(cluster.voters):
+        counts[places[server]] += 1
+    return counts

@@ -1,0 +1,1 @@
+"""Timeout strategies: the named ones, formulas, and the user's own code."""

@@ -1,0 +1,283 @@
+"""Derives a scenario's keys from the values of a system's settings, and checks their limits."""
+
+from __future__ import annotations
+
+import operator
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from ..._util.error_messages import Origin
+from ..._util.units import MS_MAX
+from ...errors import InputError
+from ..keys.notation import CANNOT_FOLLOW
+from ..schema import Protocol, Timeouts, check_value
+from ..values.user_values import SETTINGS, Given, Layer
+from ..values.value_types import rounded
+from .settings import (
+    ELECTION,
+    EXPECTED,
+    PLAIN_KEYS,
+    PREFIX,
+    VALUE_MAX,
+    Setting,
+    as_tuple,
+    is_setting,
+    undeclared_message,
+)
+from .system_limits import has_movable_max, heartbeats_to_exceed
+
+_BOUNDS = {"at least": operator.ge, "above": operator.gt, "at most": operator.le}
+_CANDIDATE = "timeouts.candidate_ms"
+_TICK = "timeouts.tick_ms"
+
+
+def apply(merged: Given) -> Given:
+    """Return the merged values plus the keys that the system's settings determine.
+
+    If any setting is given, all settings of the system are applied. A setting that is not given has
+    the value that the preset implies. A key that is set in a higher layer than its setting keeps
+    its value.
+
+    Raises InputError if the system would reject a value, or if one layer has both a setting and a
+    key that this setting determines.
+    """
+    used = list(filter(is_setting, merged.values.keys() - PLAIN_KEYS))
+    if not used:
+        return merged
+    for key in sorted(used):
+        _check_given(merged, key)
+    values = dict(merged.values)
+    rank = dict(merged.rank)
+    numbers = _all_values(merged)
+    set_by: dict[str, str] = {}
+    for name, setting in merged.declared.items():
+        keys = [key for key in setting.sets if not _is_overridden(merged, key)]
+        if keys:
+            _check_limits(merged, name, setting, numbers)
+        number = numbers[name] * numbers.get(setting.unit, 1)
+        if setting.whole:
+            number -= number % numbers[setting.whole]
+        is_given = PREFIX + name in merged.values
+        for key in keys:
+            setting_rank = _rank(merged, key)
+            if is_given and merged.rank.get(key) == setting_rank:
+                raise merged.error(f"cannot be combined with {name}, which sets it", key)
+            values[key] = _value(merged, name, key, number, values.get(key))
+            rank[key] = setting_rank
+            if is_given:
+                set_by[key] = PREFIX + name
+        for key, factor in setting.defaults.items():
+            if merged.rank.get(key, 0) <= merged.rank[SETTINGS]:
+                values[key] = rounded(number * factor)
+        for key, factor in setting.caps.items():
+            cap = number * factor
+            if (
+                _may_cap(merged, name, key)
+                and key in values
+                and cap < check_value(key, values[key])
+            ):
+                values[key] = rounded(cap)
+    return replace(merged, values=values, rank=rank, set_by=set_by)
+
+
+def _check_given(merged: Given, key: str) -> None:
+    """Raise InputError unless a setting is declared and its value is a valid whole number."""
+    name = key.removeprefix(PREFIX)
+    if name not in merged.declared:
+        raise merged.error(undeclared_message(name, merged.declared), key)
+    value = merged.values[key]
+    if isinstance(value, str) and re.split(r"[*/+ ]", value)[0] in merged.declared:
+        raise Origin(key, merged.layer(key).source).wrong(value, CANNOT_FOLLOW)
+    minimum = 0 if merged.declared[name].zero else 1
+    if type(value) is not int or not minimum <= value <= VALUE_MAX:
+        raise Origin(key, merged.layer(key).source).mismatch(value, EXPECTED)
+
+
+def _is_overridden(merged: Given, key: str) -> bool:
+    """Return whether a key is set in a higher layer than the settings that determine it."""
+    return merged.rank.get(key, 0) > _rank(merged, key)
+
+
+def _may_cap(merged: Given, name: str, key: str) -> bool:
+    """Return whether a key is set no higher than the declarations, or below the setting `name`."""
+    key_rank = merged.rank.get(key, 0)
+    return key_rank <= merged.rank[SETTINGS] or key_rank < merged.rank.get(PREFIX + name, 0)
+
+
+def _value(merged: Given, name: str, key: str, number: float, before: object) -> object:
+    """Return the value that a key takes when its setting is `number`. `before` is the old value."""
+    setting = merged.declared[name]
+    factors = as_tuple(setting.sets[key])
+    added = _added_ms(setting, key)
+    if len(added) != len(factors):
+        plus = Origin(f"{PREFIX}{name}.plus", merged.layer(SETTINGS).source)
+        raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
+    bounds = [rounded(number * part + ms) for part, ms in zip(factors, added, strict=True)]
+    if setting.part:
+        low = rounded(check_value(key, before)[0])
+        high = rounded(low + bounds[0]) if setting.part == "width" else bounds[0]
+        bounds = [low, high]
+    if bounds[-1] > MS_MAX:
+        problem = f"raises {key} to {bounds[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
+        raise merged.error(problem, PREFIX + name, PREFIX + setting.unit)
+    return bounds if len(bounds) > 1 else bounds[0]
+
+
+def coupled_setting_caveats(merged: Given) -> Iterator[str]:
+    """Yield a note for each changed setting that also changes a second setting of the system.
+
+    The notes contain no values, so that all points of a sweep share one note.
+    """
+    explicit = explicit_settings(merged)
+    if not explicit:
+        return
+    defaults = _defaults(merged)
+    changed = {name for name, number in explicit.items() if number != defaults[name]}
+    for name, setting in merged.declared.items():
+        other = setting.scales_with
+        if other in changed and PREFIX + name not in merged.values:
+            yield (
+                f"This simulation keeps {name} at {defaults[name] / defaults[other]:g} times "
+                f"{other}, so both settings change. Set both in the real system, or add "
+                f"-p {name}=VALUE to simulate another value."
+            )
+        if name in changed and setting.coupled_line:
+            yield (
+                f"In this simulation, {name} also changes a second setting. For a value T, set "
+                f"both in the real system, as in {setting.coupled_line.rstrip(',;')}."
+            )
+
+
+def in_force(merged: Given) -> dict[str, float]:
+    """Return the value of each of the system's settings, whether given or implied by the preset.
+
+    A setting is omitted if a higher layer overrides one of its keys. The result is empty unless the
+    preset declares settings.
+    """
+    numbers = {}
+    for name, number in _all_values(merged).items():
+        if not any(_is_overridden(merged, key) for key in merged.declared[name].sets):
+            numbers[name] = number
+    return numbers
+
+
+def explicit_settings(values: Given) -> dict[str, float]:
+    """Return the effective settings that come from a file or an option, not from the preset."""
+    numbers = in_force(values)
+    return {name: number for name, number in numbers.items() if PREFIX + name in values.values}
+
+
+def _rank(merged: Given, key: str) -> int:
+    """Return the highest rank among the settings that determine a key, or parts of it.
+
+    A setting that is not given has the rank of the layer that declares it.
+    """
+    names = (name for name, setting in merged.declared.items() if key in setting.sets)
+    return max(merged.rank.get(PREFIX + name, merged.rank[SETTINGS]) for name in names)
+
+
+def _all_values(merged: Given) -> dict[str, float]:
+    """Return the value of every setting, either as given or as implied by the declaring layer."""
+    defaults = _defaults(merged)
+    numbers: dict[str, Any] = {}
+    for name, setting in merged.declared.items():
+        default = defaults[name]
+        if other := setting.scales_with:
+            default = rounded(default * numbers[other] / defaults[other])
+        numbers[name] = merged.values.get(PREFIX + name, default) or setting.zero
+    return numbers
+
+
+def _defaults(merged: Given) -> dict[str, float]:
+    """Return the value of every setting that the keys of the declaring layer imply."""
+    return _derived(merged.declared, partial(_range_in_layer, merged.layer(SETTINGS)))
+
+
+def implied_values(
+    declared: Mapping[str, Setting], declaring: Layer, timeouts: Timeouts, protocol: Protocol
+) -> dict[str, float]:
+    """Return the value that each setting would need for the times in these tables."""
+
+    def range_ms(key: str, name: str) -> tuple[float, float]:
+        table, _, field = key.partition(".")
+        value = getattr(timeouts if table == "timeouts" else protocol, field)
+        if key == _CANDIDATE:
+            value = value or timeouts.election_ms
+        if not value or isinstance(value, str):  # A key that is turned off keeps its default.
+            return _range_in_layer(declaring, key, name)
+        bounds = as_tuple(value)
+        return bounds[0], bounds[-1]
+
+    numbers = _derived(declared, range_ms)
+    for name, setting in declared.items():
+        # Some libraries count in ticks, and leave the length of a tick to the application.
+        if timeouts.tick_ms and setting.unit_ms == declaring.values.get(_TICK):
+            numbers[name] = rounded(numbers[name] * setting.unit_ms / timeouts.tick_ms)
+    return numbers
+
+
+def _derived(
+    declared: Mapping[str, Setting], range_ms: Callable[[str, str], tuple[float, float]]
+) -> dict[str, float]:
+    """Derive each setting from the range that `range_ms(key, name)` returns for its first key."""
+    numbers: dict[str, float] = {}
+    for name, setting in declared.items():
+        key, factor = next(iter(setting.sets.items()))
+        low, high = range_ms(key, name)
+        time_ms = {"": low, "high": high, "width": high - low}[setting.part]
+        number = (time_ms - _added_ms(setting, key)[0]) / as_tuple(factor)[0]
+        numbers[name] = rounded(number / numbers.get(setting.unit, 1))
+    return numbers
+
+
+def _range_in_layer(layer: Layer, key: str, name: str) -> tuple[float, float]:
+    """Return both ends of a key's range in a layer. A single number counts as both ends."""
+    # Candidates use the followers' timeouts unless they have their own range.
+    if key == _CANDIDATE and key not in layer.values:
+        key = ELECTION
+    if key in layer.values:
+        bounds = as_tuple(check_value(key, layer.values[key], layer.source))
+        if bounds[0]:
+            return bounds[0], bounds[-1]
+    problem = f"takes its default from {key}, so the same file must set that key above 0"
+    raise InputError(problem, key=PREFIX + name, source=layer.source)
+
+
+def broken_limits(
+    name: str, setting: Setting, numbers: Mapping[str, float]
+) -> Iterator[tuple[str, str]]:
+    """Yield each limit that a value breaks, such as "at least 5", and the setting behind it."""
+    for bound, factor, other in setting.limits:
+        limit_value = rounded(factor * numbers.get(other, 1))
+        if _BOUNDS[bound](numbers[name], limit_value):
+            continue
+        if bound == "at most" and has_movable_max(name):
+            continue
+        if bound == "above" and heartbeats_to_exceed(name):
+            continue
+        limit = str(limit_value)
+        if other:
+            times = "" if factor == 1 else f"{factor:g} times "
+            limit = f"{times}{other} ({limit_value})"
+        yield f"{bound} {limit}", other
+
+
+def _check_limits(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
+    """Raise InputError for a value that the system would reject."""
+    for requirement, other in broken_limits(name, setting, numbers):
+        problem = f"must be {requirement}"
+        cause = PREFIX + (other or setting.scales_with)
+        error = merged.error(problem, PREFIX + name, cause)
+        if error.key == cause:  # The user set the other setting last, so name both.
+            error = merged.error(f"{name} ({numbers[name]}) {problem}", cause)
+        raise error
+
+
+def _added_ms(setting: Setting, key: str) -> tuple[float, ...]:
+    """Return the times in ms that the system adds to each number in a key's value."""
+    if key in setting.plus:
+        return as_tuple(setting.plus[key])
+    return (0,) * len(as_tuple(setting.sets[key]))

@@ -1,0 +1,1 @@
+"""Derives further scenarios from a valid one, for comparisons and sweeps."""

@@ -1,0 +1,1 @@
+"""Orders the configurations of a sweep by their worst regret. Nothing here simulates."""

@@ -1,0 +1,1 @@
+"""Estimates the effects of a sweep's keys for `importance`."""

@@ -1,0 +1,1 @@
+"""Simulates the best configurations of a sweep, to verify that they keep their leader."""

@@ -1,0 +1,1 @@
+"""Reconstructs the leaders, stalls and settings of an etcd cluster."""

@@ -1,0 +1,578 @@
+"""Combines the facts from all of an etcd cluster's files."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from itertools import chain, pairwise
+
+from ...._util.units import DAY_S
+from ...._util.wording import counted, joined
+from ..cluster_data import (
+    ClusterData,
+    Election,
+    Histogram,
+    LoggedFailure,
+    Member,
+    Outage,
+    Shutdown,
+    needless,
+)
+from ..logs.process_log import ProcessEvent
+from ..metrics.etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
+from ..metrics.member_series import Spans, removed_members, series_by_member
+from ..outages import (
+    COLLECTED_S,
+    GAP_S,
+    MEMBERS_MIN,
+    Sign,
+    distinct_outages,
+    down_periods,
+    outages,
+    outages_in_history,
+    outages_in_last_pages,
+    probe_signs,
+)
+from ..shutdowns import (
+    Downtime,
+    Events,
+    add_unnamed_files,
+    as_outages,
+    crashes,
+    downtimes,
+    overlapping_downtimes,
+    shutdowns,
+)
+from .causes import EtcdCauses
+from .log import EtcdLog, Pause
+from .member_facts import add_hint_and_syncs, add_log_facts, add_metric_facts
+from .metric_history import COVERAGE_FACTOR, MetricHistory, infer_history
+from .settings import EtcdSettings, etcd_preset, version_numbers
+from .term_history import TermHistory
+
+_BEFORE_START_S = 3600
+"""If a log begins at least this many seconds before its first startup message, the settings before
+that startup are treated as unknown."""
+_INFO_FRACTION_MIN = 0.9
+"""Elections count as hidden unless logs with info lines cover this fraction of the time."""
+_PAGE_LAG_S = 120
+"""A page may have been read this many seconds after its `taken_s`."""
+_EXIT_S = 10
+"""Controllers that lose their leases within this many seconds count as one loss."""
+_UNNAMED = "leader"
+"""The placeholder id for a leader whose real id is unknown."""
+
+
+class EtcdSummary:
+    """Combines the logs, metrics and pings of one etcd cluster.
+
+    `current_settings` is the `current_settings` argument of `read_cluster`, `system` is the preset
+    of a program that embeds etcd, and `disk` holds the syncs that fio measured.
+    """
+
+    def __init__(
+        self,
+        logs: Iterable[EtcdLog],
+        pages: list[Page],
+        pings_ms: list[float],
+        current_settings: Mapping[str, float],
+        system: str | None,
+        disk: Histogram | None,
+    ) -> None:
+        self.disk = disk
+        self.notes: list[str] = []
+        self.lack: str | None = None
+        self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
+        self.pings_ms = pings_ms
+        mentioned = {id_ for page in pages for id_ in page.ids}
+        for log in self.logs:
+            mentioned |= log.own_ids | log.other_ids | log.all_voters
+        logged_voters = (log.voters for log in self.logs if log.voters)
+        _, voters = max(logged_voters, default=(0.0, frozenset[str]()), key=lambda pair: pair[0])
+        self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
+        self.removed |= _disconnected_peers(self.logs) - voters
+        mentioned -= self.removed
+        self.settings = EtcdSettings(self.logs, self.removed, current_settings, system, self.notes)
+        self.pages = self._last_pages(pages, mentioned)
+        self.all_pages = pages
+        self._has_history = any(page.has_history for page in pages)
+        self.ids = frozenset(voters - self.removed if voters else mentioned)
+        self.is_size_known = bool(voters) or self._shows_all_members()
+        known_ids = self.ids.union(*(log.unreachable for log in self.logs)) - self.removed
+        for log in self.logs:
+            # A leader logs late heartbeats to every member but itself, so if a log mentions all
+            # members but one, the remaining member wrote it.
+            rest = known_ids - log.other_ids - log.unreachable
+            if not log.own_ids and len(rest) == 1 and rest <= self.ids:
+                log.own_ids |= rest
+            elif log.is_from_leader and not log.own_ids and self.ids == log.other_ids:
+                # The log contains only late heartbeats, and no other log names its writer.
+                log.own_ids.add(_UNNAMED)
+                self.ids |= log.own_ids
+        self._name_writers()
+        self._size = max(len(known_ids), len(self.ids))
+        self._voters = self._size if self.is_size_known else max(self._size, MEMBERS_MIN)
+        self.covered = self._covered()
+
+    def _shows_all_members(self) -> bool:
+        if any(log.is_alone for log in self.logs):
+            return True
+        # A leader's complete /metrics page lists round trips to all its peers.
+        return any(
+            page.leads and page.has_id and page.taken_s and page.version for page in self.pages
+        )
+
+    def _name_writers(self) -> None:
+        """Make up member ids if no log line names a member.
+
+        Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
+        different members.
+        """
+        if self.ids:
+            return
+        ends_s: dict[str, float] = {}
+        for log in self.logs:
+            start_s, end_s = log.span or (0.0, 0.0)
+            # A file that begins after another one has ended may be its rotated successor.
+            earlier = next((name for name in ends_s if ends_s[name] <= start_s), None)
+            name = log.host or earlier or os.path.basename(log.source)
+            log.own_ids = {name}
+            ends_s[name] = end_s
+        self.ids = frozenset(ends_s)
+
+    def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
+        """Return the last metrics page of each process, sorted by the start time of the process."""
+        last: dict[tuple[str | None, float | None], Page] = {}
+        for page in sorted(pages, key=lambda page: page.fsyncs.total):
+            if not page.member and len(rest := mentioned - page.ids) == 1:
+                (page.member,) = rest
+            last[page.member, page.started_s] = page
+        return sorted(last.values(), key=lambda page: page.started_s or 0.0)
+
+    def _covered(self) -> dict[str, list[tuple[float, float]]]:
+        """Return the periods that each member's logs cover, keyed by the member's id.
+
+        The key "" stands for an unidentified leader, and "?" for any other unidentified member.
+        """
+        times = defaultdict(list)
+        for log in self.logs:
+            if log.span:
+                for member in log.own_ids or ("" if log.is_from_leader else "?",):
+                    times[member].append(log.span)
+        for page in self.pages:
+            last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
+            # A healthy member logs little, so extend its log to the time at which its metrics were
+            # read.
+            if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
+                times[page.member or ""].append((last_s, page.taken_s or 0.0))
+        return {member: Spans(spans).spans for member, spans in times.items()}
+
+    def data(self) -> ClusterData:
+        version = self.settings.logged("version", "version")
+        versions = (page.version for page in self.pages if page.version)
+        version = version or max(versions, key=version_numbers, default=None)
+        pre_vote = self.settings.pre_vote(version)
+        heartbeat_ms, election_ms = self.settings.timeouts_ms()
+        # Prefer the logged interval, because it determined which heartbeats were logged as late.
+        interval_ms = (
+            self.settings.logged("heartbeat_ms")
+            or heartbeat_ms
+            or self.settings.default_heartbeat_ms
+        )
+        current_ms = election_ms or self.settings.assumed_election_ms(interval_ms)
+        timeline = self._timeline()
+        pauses = list(self._pauses())
+        stalls = timeline.stalls(pauses)
+        members = [
+            add_log_facts(member, timeline, self.covered, pauses, stalls)
+            for member in self._members()
+        ]
+        events = self._process_events()
+        causes = EtcdCauses(
+            timeline, self.logs, stalls, downtimes(events), self._voters, interval_ms
+        )
+        timeouts, elections = self._elections(causes, interval_ms, current_ms)
+        logged = Spans(chain(*self.covered.values()))
+        leader = timeline.leader_at(math.inf)
+        days = _days(logged.spans)
+        leader_days = timeline.leader_seconds(self.covered) / DAY_S
+        all_outages, stopped = self._outages(timeline, elections, events, current_ms)
+        errors = _leader_errors(events, timeline)
+        idle_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
+        if leader_days and idle_s < COLLECTED_S and not all_outages:
+            leader_days += idle_s / DAY_S  # A healthy leader logs little.
+        fraction = _fraction_at_timeout(timeouts, current_ms, logged)
+        is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
+        if history := self._history(leader_days, interval_ms, current_ms):
+            stalls = history.stalls
+            elections = history.elections
+            leader = history.leader or leader
+            leader_days = history.days
+            days = max(history.days, days or 0.0)
+            fraction = history.share_since
+            is_changed = history.changed_s is not None
+            members = [replace(member, leader_days=None, stalls=0) for member in members]
+        series = series_by_member(self.all_pages)
+        members = [
+            add_metric_facts(member, series, counts_stalls=bool(history)) for member in members
+        ]
+        fsyncs, fsyncs_per_s = self._fsyncs()
+        exits = Spans((at_s, at_s + _EXIT_S) for log in self.logs for at_s in log.lost_leases_s)
+        expiries_s = {at_s for log in self.logs for at_s in log.expiries_s}
+        platform = max((log.platform or "" for log in self.logs), default="")
+        data = ClusterData(
+            members=tuple(members),
+            leader=leader,
+            version=version,
+            preset=self.settings.system or etcd_preset(version, pre_vote),
+            heartbeat_ms=heartbeat_ms,
+            election_ms=election_ms,
+            rtt_ms=self._round_trips([member.id for member in members]),
+            fsyncs=fsyncs,
+            fsyncs_per_s=fsyncs_per_s,
+            stalls=stalls,
+            stall_threshold_ms=2 * interval_ms if self.logs else None,
+            elections=elections,
+            days=days,
+            leader_days=leader_days or None,
+            notes=tuple(self.notes),
+            stalls_from="logs",
+            lack=self.lack,
+            default_heartbeat_ms=self.settings.default_heartbeat_ms,
+            pre_vote=pre_vote,
+            platform=platform or None,
+            share_at_timeout=fraction,
+            timeout_changed=is_changed,
+            unmeasured_stalls=0,
+            has_only_counters=False,
+            hides_elections=self._hides_elections(),
+            is_size_known=self.is_size_known,
+            timeouts_ms=self._mixed_timeouts_ms(members),
+            expired_leases=len(expiries_s),
+            slowest_trips_ms=self._slowest_trips_ms(),
+            outages=all_outages,
+            shutdowns=stopped,
+            leader_errors=errors,
+            lost_leases=len(exits.spans),
+            vacancy=None if history else causes.vacancy(),
+        )
+        if history:
+            data = replace(
+                data,
+                stall_threshold_ms=2 * interval_ms,
+                stalls_from="metrics",
+                unmeasured_stalls=history.unmeasured,
+                has_only_counters=not self._has_history,
+                hides_elections=False,
+            )
+        return replace(data, notes=(*data.notes, *self._missing_file_notes(data)))
+
+    def _hides_elections(self) -> bool:
+        """Return whether too much of the logged time lacks the info lines that show elections."""
+        logged = Spans(log.span for log in self.logs if log.span)
+        shown = Spans(log.span for log in self.logs if log.span and log.has_info)
+        return shown.seconds < _INFO_FRACTION_MIN * logged.seconds
+
+    def _mixed_timeouts_ms(self, members: Sequence[Member]) -> dict[str, float]:
+        """Return each member's election timeout if they differ and the user has given none."""
+        latest_ms = self.settings.latest("election_ms")
+        timeouts_ms = {
+            member.label: latest_ms[member.id][1] for member in members if member.id in latest_ms
+        }
+        if (
+            len(set(timeouts_ms.values())) <= 1
+            or "election-timeout" in self.settings.current_settings
+        ):
+            return {}
+        return timeouts_ms
+
+    def _slowest_trips_ms(self) -> float:
+        """Return the 99th percentile of the round trips on the slowest link."""
+        histograms = (
+            trips.histogram() for page in self.pages for trips in page.round_trips.values()
+        )
+        return max(
+            (histogram.quantile_ms(0.99) for histogram in histograms if histogram), default=0.0
+        )
+
+    def _outages(
+        self,
+        timeline: TermHistory,
+        elections: Sequence[Election],
+        events: Events,
+        timeout_ms: float,
+    ) -> tuple[tuple[Outage, ...], tuple[Shutdown, ...]]:
+        """Return the outages and shutdowns in the logs, and the others that only metrics show."""
+        size = self._size
+        voters = self._voters
+        covered = {
+            member: Spans(spans)
+            for member, spans in self.covered.items()
+            if member not in self.removed
+        }
+        pages = [page for page in self.all_pages if page.member not in self.removed]
+        signs = chain(timeline.signs(timeout_ms), self._signs())
+        logged = list(outages(signs, covered, size, timeout_ms))
+        stopped = shutdowns(events, voters, timeout_ms, logged)
+        series = series_by_member([page for page in pages if page.has_history])
+        downs = (
+            Downtime(*span, member) for member in series for span in down_periods(series[member])
+        )
+        gaps = list(overlapping_downtimes(downs, voters, voters, timeout_ms))
+        from_logs = [*logged, *as_outages(stopped, timeout_ms)]
+        from_metrics = [*outages_in_history(pages, size, timeout_ms), *as_outages(gaps, timeout_ms)]
+        all_outages = distinct_outages(from_logs, from_metrics)
+        logged_shutdowns = Spans(
+            (shutdown.start_s - GAP_S, shutdown.end_s + GAP_S) for shutdown in stopped
+        )
+        stopped += tuple(
+            gap for gap in gaps if not logged_shutdowns.between(gap.start_s, gap.end_s).spans
+        )
+        # Leave out the time for which the first member of a new cluster waited for the others.
+        first_s = min(
+            (election.at_s for election in elections if election.cause == "first"),
+            default=-math.inf,
+        )
+        all_outages = [outage for outage in all_outages if outage.start_s > first_s]
+        if not any(outage.is_ongoing for outage in all_outages):
+            last_s = max((election.at_s for election in elections), default=0.0)
+            all_outages += outages_in_last_pages(pages, size, last_s)
+        later = [
+            shutdown for shutdown in stopped if shutdown.end_s > first_s or shutdown.is_ongoing
+        ]
+        return tuple(all_outages), tuple(later)
+
+    def _signs(self) -> Iterator[Sign]:
+        """Yield the signs of an outage that are not part of the term history."""
+        for log in self.logs:
+            yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
+            if len(log.own_ids) != 1 or not log.span:
+                continue
+            # Filtering a log for "leader" removes the campaigns between these two lines.
+            events = [event for event in log.raft if event.leader or event.kind == "started"]
+            for lost, found in pairwise(() if log.campaigns_s else events):
+                is_search = lost.kind == "lost" and found.kind in ("elected", "led")
+                if is_search and lost.at_s >= log.span[0]:
+                    times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
+                    yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
+            if not log.has_info:
+                failed = [probe for probe in log.failed_probes if probe[1] not in self.removed]
+                yield from probe_signs(min(log.own_ids), failed, self._size, log.span[1])
+
+    def _process_events(self) -> Events:
+        """Return the starts, exits and signs of life of each current member that has a log."""
+        events: dict[str, list[ProcessEvent]] = {}
+        for log in (log for log in self.logs if log.own_ids):
+            process_events = log.process.events()
+            ids = {event.host: event.member for event in reversed(process_events) if event.member}
+            hosts = {event.host for event in process_events}
+            is_single = len(log.own_ids) == 1 and (ids or len(hosts) == 1)
+            for event in process_events:
+                member = event.member or ids.get(event.host, event.host)
+                events.setdefault(min(log.own_ids) if is_single else member, []).append(event)
+        unnamed = [(log.source, log.process.events()) for log in self.logs if not log.own_ids]
+        events = add_unnamed_files(events, self.covered, unnamed)
+        for page in self.pages:
+            if page.member in events and page.taken_s:
+                events[page.member].append(ProcessEvent(page.taken_s, "alive"))
+        return {
+            member: process_events
+            for member, process_events in events.items()
+            if member not in self.removed
+        }
+
+    def _elections(
+        self, causes: EtcdCauses, interval_ms: float, current_ms: float
+    ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
+        """Return the timeouts, each with the Unix time from which it applied, and the elections."""
+        # If the members' timeouts differ, the member with the shortest timeout campaigns first.
+        logged = []
+        by_writer = {}
+        for at_s, timeout_ms, writer in self.settings.values("election_ms"):
+            by_writer[writer] = timeout_ms
+            logged.append((at_s, min(by_writer.values())))
+        first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
+        timeouts = logged or [(first_s, current_ms)]
+        elections = causes.elections(timeouts)
+        default_ms = self.settings.assumed_election_ms(interval_ms)
+        if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
+            return timeouts, elections
+        # No line shows the timeout at the start of the logs. Try the default, which the cluster
+        # probably had before the timeout was changed.
+        earlier = [(first_s, default_ms), *logged]
+        by_default = causes.elections(earlier)
+        if not logged and needless(by_default)[0] <= needless(elections)[0]:
+            return timeouts, elections
+        self.notes.append(
+            f"The logs do not show the election timeout at their beginning; {default_ms:g} ms is "
+            "assumed for that time."
+        )
+        return earlier, by_default
+
+    def _history(
+        self, logged_days: float, heartbeat_ms: float, election_ms: float
+    ) -> MetricHistory | None:
+        """Return what the metrics show, if no leader's log covers a similar period."""
+        if logged_days and not self._has_history:
+            return None
+        default_ms = self.settings.assumed_election_ms(heartbeat_ms)
+        history = infer_history(
+            self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed, default_ms
+        )
+        if history is None and self._has_history and not logged_days:
+            self._check_series()
+        if history is None or history.days < COVERAGE_FACTOR * logged_days:
+            return None
+        if history.stalls:
+            self.notes.append("Stall lengths are estimates; only logs show them exactly.")
+        if history.changed_s is not None:
+            day = datetime.fromtimestamp(history.changed_s, UTC).date()
+            self.notes.append(
+                f"All members restarted on {day}, and metrics do not show their election timeout "
+                f"before that; {default_ms:g} ms is assumed."
+            )
+        if history.missing:
+            missing = f"The metrics of {history.missing} of {len(self.ids)} members are missing"
+            self.notes.append(f"{missing}, so their stalls as leader are unknown.")
+        if history.silent:
+            names = {page.member: page.name for page in self.pages}
+            silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
+            self.notes.append(f"Bring back {silent} first: the metrics have stopped.")
+        return history
+
+    def _check_series(self) -> None:
+        """Set `lack` if the metrics are missing a series that is needed to count stalls."""
+        available = {name for page in self.all_pages for name in page.kept}
+        available |= {MEMBER for page in self.all_pages if page.has_id}
+        if missing := [name for name in (MEMBER, LATE, STARTED) if name not in available]:
+            problem = f"the metrics lack {joined(missing)}, so stalls cannot be counted"
+            self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
+
+    def _missing_file_notes(self, data: ClusterData) -> Iterator[str]:
+        """Yield a note for each kind of file that is missing and would improve the result."""
+        missing = self.ids - set(self.covered)
+        if not data.leader_days:
+            yield "Without a log of the leader, its stalls are unknown."
+            if counts := [page.kept[LEADERS][-1][1] for page in self.pages if LEADERS in page.kept]:
+                seen = counted(round(max(counts)), "new leader")
+                yield f"Since they started, members have seen up to {seen}."
+        elif missing and data.stalls_from == "logs":
+            unseen = 0 if self.is_size_known else max(0, MEMBERS_MIN - len(self.ids))
+            logs = f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members"
+            yield f"{logs} are missing or do not name their member."
+        if data.stalls_from == "metrics" and not any(
+            HAS_LEADER in page.kept for page in self.all_pages
+        ):
+            yield f"The metrics lack {HAS_LEADER}, so they can hide time without a leader."
+        assumed = ["fast disks"] if data.fsyncs is None else []
+        if any(None in row for row in data.rtt_ms):
+            assumed.append("short round trips")
+        if assumed:
+            yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
+
+    def _members(self) -> tuple[Member, ...]:
+        names = {page.member: page.name for page in self.pages if page.member and page.name}
+        for log in self.logs:
+            names.update(log.names)
+        bare_members = (
+            Member(id_, names.get(id_), _days(self.covered.get(id_, []))) for id_ in self.ids
+        )
+        members = [add_hint_and_syncs(member, self.logs, self.pages) for member in bare_members]
+        return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
+
+    def _timeline(self) -> TermHistory:
+        leaders = [page.member for page in self.pages if page.leads]
+        for log in self.logs:
+            if len(log.own_ids) == 1 and log.is_from_leader:
+                leaders += log.own_ids
+        events = (event for log in self.logs for event in log.raft)
+        campaigns = (campaign for log in self.logs for campaign in log.campaigns)
+        return TermHistory(events, campaigns, leaders[0] if leaders else None)
+
+    def _pauses(self) -> Iterator[Pause]:
+        """Yield all pauses. A pause without a member is attributed to the writer of its file."""
+        for log in self.logs:
+            member = next(iter(log.own_ids)) if len(log.own_ids) == 1 else None
+            for pause in log.pauses:
+                yield replace(pause, leader=pause.leader or member)
+
+    def _fsyncs(self) -> tuple[Histogram | None, float | None]:
+        """Return the disk sync durations of all members, and the syncs per second per member."""
+        last_s = max((log.span[1] for log in self.logs if log.span), default=None)
+        histograms = []
+        count = 0
+        seconds = 0.0
+        for page in self.pages:
+            if (histogram := page.fsyncs.histogram()) is None:
+                continue
+            histograms.append(histogram)
+            until_s = page.taken_s or last_s
+            if until_s and last_s and 0 < last_s - until_s < _PAGE_LAG_S:
+                until_s = last_s
+            if page.started_s and until_s and until_s > page.started_s:
+                count += page.fsyncs.total
+                seconds += until_s - page.started_s
+        if not histograms:
+            return self.disk, None
+        limits_ms = histograms[-1].limits_ms
+        counts = [h.counts for h in histograms if h.limits_ms == limits_ms]
+        fsyncs = Histogram(limits_ms, tuple(map(sum, zip(*counts, strict=True))))
+        return fsyncs, count / seconds if seconds else None
+
+    def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
+        """Return the median round trips between members, using ping where metrics are missing."""
+        medians_ms: dict[frozenset[str | None], float] = {}
+        for page in self.pages:
+            for other, round_trips in page.round_trips.items():
+                if (median_ms := round_trips.median_ms()) is not None:
+                    link = frozenset((page.member, other))
+                    # Both ends measure the same link. Take the shorter time, because a stall at one
+                    # end can only lengthen the measurement.
+                    medians_ms[link] = min(median_ms, medians_ms.get(link, math.inf))
+        ping_ms = max(self.pings_ms, default=None)
+        rows = []
+        for sender in ids:
+            row = (
+                0.0 if sender == peer else medians_ms.get(frozenset((sender, peer)), ping_ms)
+                for peer in ids
+            )
+            rows.append(tuple(row))
+        return tuple(rows)
+
+
+def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:
+    """Return the peers whose connections were closed, and not opened again.
+
+    A member that applies a snapshot closes all its connections, and opens them again at once. If
+    two timestamps are equal, the opening therefore counts as the later change.
+    """
+    changes = sorted(change for log in logs for change in log.connections)
+    is_open = {peer: was_opened for _, was_opened, peer in changes}
+    return {peer for peer in is_open if not is_open[peer]}
+
+
+def _leader_errors(events: Events, timeline: TermHistory) -> tuple[LoggedFailure, ...]:
+    leader_crashes = (
+        crash for crash in crashes(events) if timeline.leader_at(crash.start_s) == crash.member
+    )
+    return tuple(
+        LoggedFailure(crash.start_s, crash.member, crash.error) for crash in leader_crashes
+    )
+
+
+def _fraction_at_timeout(
+    timeouts: Sequence[tuple[float, float]], min_timeout_ms: float, logged: Spans
+) -> float:
+    """Return the fraction of the logged time with a timeout of at least `min_timeout_ms`."""
+    starts = [-math.inf, *(at_s for at_s, _ in timeouts[1:])]
+    periods = zip(starts, [*starts[1:], math.inf], timeouts, strict=True)
+    seconds = sum(logged.between(a, b).seconds for a, b, (_, ms) in periods if ms >= min_timeout_ms)
+    return seconds / logged.seconds if logged.seconds else 1.0
+
+
+def _days(spans: list[tuple[float, float]]) -> float | None:
+    return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

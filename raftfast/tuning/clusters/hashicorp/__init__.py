@@ -1,0 +1,1 @@
+"""Reconstructs the leaders of a cluster of Consul, Nomad, Vault or OpenBao."""

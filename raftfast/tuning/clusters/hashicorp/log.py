@@ -1,0 +1,317 @@
+"""Reads the logs of Consul, Nomad, Vault and OpenBao, which all use hashicorp/raft.
+
+At least once per leader lease, a leader checks how long ago it last heard from each follower. It
+logs the elapsed time if this exceeds the lease. At the default log level, it logs only times of up
+to three leases (see `checkLeaderLease` in raft.go).
+
+A leader that has stalled runs the check late, so the logged time is the length of the stall. A
+leader that is cut off from the network runs the check on time, so the logged time is about one
+lease, no matter how long the outage lasts.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import accumulate, pairwise
+from typing import NamedTuple
+
+from ...._util.units import compound_ms
+from ..cluster_data import (
+    Stall,
+)
+from ..logs.process_log import ProcessLog, parse_host, quote
+from ..logs.timestamps import LogClock, Time
+from ..metrics.member_series import Spans
+from ..outages import Sign
+
+# Identifies the system by the name of its logger or, in older versions, by its port.
+_SYSTEM = re.compile(
+    rb"\b(?:(?P<consul>server\.raft\b|raft: .{,200}:8300\b)|(?P<vault>storage\.raft\b)"
+    rb"|(?P<nomad>nomad\.raft\b|raft: .{,200}:4647\b))"
+)
+_EVENT = re.compile(
+    rb"(?P<quorum>failed to contact quorum)|(?P<contact>failed to contact\b)"
+    rb"|(?P<leader>entering leader state)|(?P<start>initial configuration)"
+    rb"|(?P<follower>entering follower state)|(?P<newer>has newer term)"
+    rb"|(?P<campaign>entering candidate state|election timeout reached)"
+    rb"|(?P<lost>heartbeat timeout (?:from \S+ )?reached)|(?P<unreachable>failed to heartbeat to)"
+    rb"|(?P<transferred>transferred leadership)"
+    rb"|(?P<transferring>transferring leadership|starting leadership transfer)"
+    rb"|(?P<resigning>stepping down from active operation|removed ourself)"
+    rb"|(?P<leaving>server starting leave|marked as sealed)"
+    rb"|(?P<initialised>security barrier initialized)",
+    re.IGNORECASE,
+)
+_MARKS = re.compile(rb"raft|transferr|from active operation|starting leave|as sealed|barrier init")
+"""Every line that matches `_EVENT` contains one of these strings, which are faster to find."""
+_CONTACT = re.compile(
+    rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
+)
+_ADDRESS = rb"([\w.:\[\]-]+:\d+)"
+# These patterns match text, JSON, and the text of versions without server ids.
+_PEERS = {
+    "newer": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer'),
+    "lost": re.compile(rb'(?:last-leader(?:-addr)?|timeout from )[\\":=]+ ?"?' + _ADDRESS),
+    "unreachable": re.compile(rb'(?:\bpeer[\\":= ]+|heartbeat to )' + _ADDRESS),
+}
+_PEER_ADDRESS = re.compile(rb'(?:oter \S+ |\bAddress[\\": ]+)' + _ADDRESS)
+_OWN_ADDRESS = re.compile(rb"Node at " + _ADDRESS)
+_PRE_VOTE = re.compile(rb"pre-vote (?:successful|campaign|request)")
+_TERM = re.compile(rb'\bterm[\\":= ]+(\d{1,19})')
+_ERROR = re.compile(rb"\[ERR(?:OR)?\] +(?:[\w.]+: )*|@level\W+error")
+_ABOUT_PEER = re.compile(
+    rb"heartbeat to|appendentries|request(?:pre)?vote|pipeline|decode incoming|flush response"
+    rb"|accept connection|(?:send|install) snapshot|retry join|raft challenge",
+    re.IGNORECASE,
+)
+"""Matches errors on the connection to a peer. A leader never steps down because of them."""
+_UNFIT = re.compile(
+    rb"establish leadership|error restoring leases|error performing key upgrades"
+    rb"|(?:post-unseal|cluster|leader advertisement) setup failed"
+)
+"""Matches the errors after which a new leader gives up its role in an orderly way. Consul and Nomad
+transfer the leadership, and Vault does so or seals itself."""
+_BUILD_DATE = re.compile(rb"Version: .*\bbuilt |Build Date: ")
+"""Matches the line of a server's banner whose date is not the time of the line."""
+_EDGE_LINES = 50
+"""This many lines at each end of a block are searched for a timestamp. A banner has fewer."""
+_ERROR_S = 1.0
+"""An error is quoted if the leader steps down within this many seconds."""
+FOLLOWER_TIMEOUTS = 4
+"""A follower without a leader campaigns within this many election timeouts."""
+_REWIND_S = 2.0
+"""If the time goes back by more than this many seconds, another log begins in the same file."""
+_NS_PER_MS = 1e6
+SAME_CHECK_S = 0.05
+"""The longest time in seconds between log lines that belong to the same lease check."""
+LATE_FACTOR = 1.05
+"""A lease check counts as late if it reports more than this many leases without contact."""
+
+
+class ServerEvent(NamedTuple):
+    """A log line. Its kind is a group of `_EVENT`, or "exit", or a kind of error.
+
+    The kinds of errors are "failed commit", "unfit" (see `_UNFIT`) and "error".
+    """
+
+    at_s: float
+    kind: str
+    peer: str = ""
+    """The id or the address of the server that the line is about."""
+    silent_ms: float = 0.0
+    peer_address: str = ""
+    term: int = 0
+    """The term that the writer campaigns for or has won, or 0 if it is unknown."""
+    address: str = ""
+    host: str = ""
+    error: str = ""
+    part: int = 0
+    """The number of the line's log within a file to which several logs were appended."""
+
+
+@dataclass
+class HashicorpLog:
+    """The facts in one member's log. Pass blocks of whole lines to `add` in order."""
+
+    source: str
+    _clock: LogClock
+    system: str | None = None
+    events: list[ServerEvent] = field(default_factory=list)
+    times_s: list[float] = field(default_factory=list)
+    """The Unix times of a sample of the lines, including the first and last lines."""
+    has_info: bool = False
+    unread: int = 0
+    """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
+    process: ProcessLog | None = None
+    voters: int = 0
+    """The number of voters when the member last started, or 0 if it is unknown."""
+    has_pre_vote: bool = False
+    _unsettled: list[tuple[Time, ServerEvent]] = field(default_factory=list)
+    _samples: list[Time] = field(default_factory=list)
+    _error_line: bytes = b""
+
+    def add(self, block: bytes) -> None:
+        if self.system is None and (system_match := _SYSTEM.search(block)):
+            self.system = str(system_match.lastgroup)
+            self.process = ProcessLog(self.system, self._clock)
+        if self.process is None:
+            return
+        self.has_info = self.has_info or b"INFO" in block or b'"info' in block
+        self.has_pre_vote = self.has_pre_vote or bool(_PRE_VOTE.search(block))
+        lines = block.strip().splitlines()
+        for edge_lines in (lines[:_EDGE_LINES], lines[:-_EDGE_LINES:-1]):
+            dated = (line for line in edge_lines if not _BUILD_DATE.search(line))
+            if time := next(filter(None, map(self._clock.read, dated)), None):
+                self._samples.append(time)
+        for line in lines:
+            if _MARKS.search(line) and (match := _EVENT.search(line)):
+                self._add_event(match.lastgroup or "", line)
+            elif _is_local_error(line):
+                self._error_line = line
+                self._add_late_error()
+        for at in sorted(self.process.relevant_offsets(block)):
+            self.process.add(block, at)
+
+    def finish(self) -> None:
+        """Add the year to timestamps that lack it. Call this after the last block."""
+        settled = self._clock.settled
+        events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
+        self._unsettled.clear()
+        steps_s = [b.at_s - a.at_s for a, b in pairwise(events)]
+        if any(steps_s) and max(steps_s) <= 0:
+            events.reverse()  # Log collectors export the latest line first.
+        self.times_s = [settled(time) for time in self._samples]
+        self.times_s += [event.at_s for event in events]
+        jumps = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
+        parts = list(accumulate(jumps, initial=0))
+        if parts[-1] and not events[0].host:  # Exits cannot be assigned to these parts.
+            events = [event._replace(part=part) for event, part in zip(events, parts, strict=True)]
+        elif self.process:
+            exits = (event for event in self.process.events() if event.kind == "exit")
+            events += (ServerEvent(event.at_s, "exit", host=event.host) for event in exits)
+        self.events = sorted(dict.fromkeys(events), key=lambda event: event.at_s)
+
+    def _add_event(self, kind: str, line: bytes) -> None:
+        time = self._clock.read(line)
+        peer, silent_ms = _contact(line) if kind == "contact" else ("", 0.0)
+        if time is None and kind in ("campaign", "lost", "unreachable"):
+            return
+        if time is None or (kind == "contact" and not silent_ms):
+            self.unread += 1
+            return
+        if kind == "start":
+            self.voters = line.count(b"Suffrage:Voter")
+            self._error_line = b""  # Becoming a follower at startup is not a step-down.
+        elif kind == "follower" or (kind == "leaving" and _UNFIT.search(self._error_line)):
+            self._add_error(time)
+        if kind in _PEERS:
+            peer = _field(_PEERS[kind], line)
+        event = ServerEvent(
+            time.at_s,
+            kind,
+            peer=peer,
+            silent_ms=silent_ms,
+            peer_address=_field(_PEER_ADDRESS, line) if kind == "newer" else "",
+            term=int(_field(_TERM, line) or 0),
+            address=_field(_OWN_ADDRESS, line),
+            host=parse_host(line),
+        )
+        self._unsettled.append((time, event))
+
+    def _add_late_error(self) -> None:
+        """Add an error that Vault logged only after its new leader had already handed over."""
+        if not (self._unsettled and _UNFIT.search(self._error_line)):
+            return
+        time, latest = self._unsettled[-1]
+        previous = [event.kind for _, event in self._unsettled[-2:-1]]
+        if latest.kind == "follower" and previous == ["leader"]:
+            line = self._error_line
+            self._add_error(time)
+            self._error_line = line
+
+    def _add_error(self, step_down: Time) -> None:
+        """Add the error, if any, that the server logged just before it gave up its role."""
+        line = self._error_line
+        self._error_line = b""
+        time = self._clock.read(line)
+        level = _ERROR.search(line)
+        if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
+            error = quote(line, level.end())
+            event = ServerEvent(
+                step_down.at_s, _error_kind(line), host=parse_host(line), error=error
+            )
+            self._unsettled.append((step_down, event))
+
+    def signs(self, campaigning: Spans, brief_s: Collection[float]) -> Iterator[Sign]:
+        """Yield the signs of an outage.
+
+        `campaigning` holds the times shortly before any campaign, and `brief_s` the times at which
+        brief leaders were elected.
+        """
+        has_campaigned = False
+        for at_s, kind, *_ in self.events:
+            # A candidate also becomes a follower to vote for a competitor, which may also fail.
+            follows = kind == "follower" and not (has_campaigned and campaigning.has(at_s))
+            if kind == "campaign":
+                has_campaigned = True
+                yield Sign(at_s, self.source, "lacks")
+            elif kind == "start":
+                yield Sign(at_s, self.source, "start")
+            elif kind == "leader" and at_s in brief_s:
+                yield Sign(at_s, self.source, "brief")
+            elif kind == "leader" or follows:
+                has_campaigned = False
+                yield Sign(at_s, self.source, "found")
+            elif kind == "follower":
+                yield Sign(at_s, self.source, "alive")
+
+    def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
+        """Return the stalls of known length, and the times at which the member stepped down."""
+        by_writer: dict[tuple[str, int], list[Stall]] = {}
+        warned_s: dict[str, float] = {}
+        contacts = [event for event in self.events if event.kind == "contact"]
+        for check in _lease_checks(contacts):
+            # Use only the first line about each follower. A follower that is down is logged at
+            # every check, and its later lines do not show how late the check ran.
+            first = [
+                event
+                for event in check
+                if event.at_s - warned_s.get(event.peer, -math.inf) > event.silent_ms / 1000
+            ]
+            warned_s |= {event.peer: event.at_s for event in check}
+            length_ms = min((event.silent_ms for event in first), default=0.0)
+            if length_ms > LATE_FACTOR * lease_ms:
+                earlier = by_writer.setdefault((check[0].host, check[0].part), [])
+                end_s = check[0].at_s
+                start_s = end_s - length_ms / 1000
+                # A leader that is still slow logs one stall in lines that are far apart.
+                while earlier and start_s < earlier[-1].end_s:
+                    length_ms = max(length_ms, earlier.pop().length_ms)
+                earlier.append(Stall(end_s, length_ms, self.source, "lease"))
+        stalls = [stall for own_stalls in by_writer.values() for stall in own_stalls]
+        return stalls, [event.at_s for event in self.events if event.kind == "quorum"]
+
+
+def _field(pattern: re.Pattern[bytes], line: bytes) -> str:
+    match = pattern.search(line)
+    return match[match.lastindex or 1].decode(errors="replace") if match else ""
+
+
+def _is_local_error(line: bytes) -> bool:
+    is_relevant = b"raft" in line or bool(_UNFIT.search(line))
+    return is_relevant and bool(_ERROR.search(line)) and not _ABOUT_PEER.search(line)
+
+
+def _error_kind(line: bytes) -> str:
+    if _UNFIT.search(line):
+        return "unfit"
+    return "failed commit" if b"failed to commit" in line.lower() else "error"
+
+
+def _contact(line: bytes) -> tuple[str, float]:
+    """Return the follower and its ms without contact from a line, or 0 ms if it is unreadable."""
+    if match := _CONTACT.search(line):
+        peer, text = (part.decode(errors="replace") for part in match.groups() if part)
+        return peer, compound_ms(text) or 0.0
+    try:
+        fields = json.loads(line[line.index(b"{") :])
+        time = fields["time"]
+        silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS
+        return str(fields["server-id"]), silent_ms if 0 < silent_ms < math.inf else 0.0
+    except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
+        return "", 0.0
+
+
+def _lease_checks(contacts: Sequence[ServerEvent]) -> list[list[ServerEvent]]:
+    """Group "failed to contact" events by the lease check that logged them."""
+    checks: list[list[ServerEvent]] = []
+    for event in contacts:
+        if checks and event.at_s - checks[-1][0].at_s <= SAME_CHECK_S:
+            checks[-1].append(event)
+        else:
+            checks.append([event])
+    return checks

@@ -1,0 +1,107 @@
+"""Groups the events in hashicorp/raft logs by server.
+
+A server can have several files, and a file can have several servers. A server names its own address
+only when it changes its role, and only in logs in text format.
+"""
+
+from __future__ import annotations
+
+import os
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from operator import attrgetter
+
+from .log import SAME_CHECK_S, HashicorpLog, ServerEvent
+
+_at_s = attrgetter("at_s")
+
+
+@dataclass
+class ServerHistory:
+    """The events of one server in order, and the period that its logs cover."""
+
+    name: str
+    events: list[ServerEvent]
+    addresses: set[str]
+    first_s: float
+    last_s: float
+    has_info: bool
+
+    def between(self, start_s: float, end_s: float) -> list[ServerEvent]:
+        first = bisect_left(self.events, start_s, key=_at_s)
+        return self.events[first : bisect_right(self.events, end_s, key=_at_s)]
+
+    def before(self, end_s: float) -> Iterator[ServerEvent]:
+        """Yield the events up to a Unix time, the latest first."""
+        count = bisect_right(self.events, end_s, key=_at_s)
+        return (self.events[index] for index in reversed(range(count)))
+
+    def is_continued_by(self, later: ServerHistory) -> bool:
+        """Return whether another file is a rotated log of this server, or repeats its lines."""
+        if later.first_s >= self.last_s and self.addresses & later.addresses:
+            return True
+        leader_events = {
+            event for event in self.events if event.kind in ("leader", "quorum", "newer")
+        }
+        return not leader_events.isdisjoint(later.events)
+
+    def extend(self, later: ServerHistory) -> None:
+        self.events = sorted(dict.fromkeys([*self.events, *later.events]), key=_at_s)
+        self.addresses |= later.addresses
+        self.last_s = max(self.last_s, later.last_s)
+        self.has_info = self.has_info and later.has_info
+
+
+def server_histories(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
+    parts = [part for log in logs if log.times_s for part in _servers_in_file(log)]
+    servers: list[ServerHistory] = []
+    for part in sorted(parts, key=attrgetter("first_s")):
+        if same_server := next(
+            (server for server in servers if server.is_continued_by(part)), None
+        ):
+            same_server.extend(part)
+        else:
+            servers.append(part)
+    return servers
+
+
+def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
+    by_writer = defaultdict(list)
+    for event in log.events:
+        by_writer[event.host, event.part].append(event._replace(host="", part=0))
+    span = min(log.times_s), max(log.times_s)
+    is_joined = any(part for _, part in by_writer)
+    for (host, _), events in (by_writer or {("", 0): []}).items():
+        if is_joined:
+            span = events[0].at_s, events[-1].at_s
+        for address, server_events in _split_by_address(events).items():
+            name = address or host or os.path.basename(log.source)
+            yield ServerHistory(
+                name,
+                server_events,
+                {event.address for event in server_events} - {""},
+                *span,
+                log.has_info,
+            )
+
+
+def _split_by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
+    """Separate the servers whose lines were joined. The key is "" if there is only one server."""
+    # A single server can get a new address when it restarts, as a pod does.
+    marks = pairwise(event.address for event in events if event.address or event.kind == "start")
+    if not any(a and b and a != b for a, b in marks):
+        return {"": events}
+    # Keep only the lines that accompany a change of role, because any server may have written the
+    # others.
+    roles = [event for event in events if event.address]
+    by_address = defaultdict(list)
+    for event in events:
+        first = bisect_left(roles, event.at_s - SAME_CHECK_S, key=_at_s)
+        near = roles[first : bisect_right(roles, event.at_s + SAME_CHECK_S, key=_at_s)]
+        addresses = {event.address} if event.address else {role.address for role in near}
+        if len(addresses) == 1:
+            by_address[addresses.pop()].append(event)
+    return by_address

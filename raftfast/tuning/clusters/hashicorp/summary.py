@@ -1,0 +1,170 @@
+"""Combines the facts from all logs of a Consul, Nomad, Vault or OpenBao cluster."""
+
+from __future__ import annotations
+
+import math
+import os
+from bisect import bisect_right
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from ...._util.units import DAY_S
+from ....errors import InputError
+from ....scenarios.scenario import Scenario
+from ..cluster_data import (
+    ClusterData,
+    Histogram,
+    LoggedFailure,
+    Member,
+    Outage,
+)
+from ..metrics.member_series import Spans
+from ..outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
+from ..shutdowns import Events, add_unnamed_files, as_outages, crashes, shutdowns
+from .causes import HashicorpCauses
+from .log import FOLLOWER_TIMEOUTS, HashicorpLog
+from .servers import server_histories
+
+_FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
+"""A member that starts without a leader campaigns within this many election timeouts. Vault
+triples its timeouts at first."""
+
+
+def summarise(
+    logs: Sequence[HashicorpLog],
+    preset: str,
+    election_ms: float | None,
+    rtt_ms: float | None,
+    disk: Histogram | None,
+) -> ClusterData:
+    """Return the facts in one cluster's logs. `election_ms` is the user's value, if any."""
+    logged = Spans((min(log.times_s), max(log.times_s)) for log in logs if log.times_s)
+    if not logged.spans:
+        raise InputError("has no lines with timestamps", source=logs[0].source)
+    defaults = Scenario.preset(preset)
+    default_ms = defaults.timeouts.election_ms[0]
+    leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
+    current_ms = election_ms or default_ms
+    silences_ms = [
+        event.silent_ms for log in logs for event in log.events if event.kind == "contact"
+    ]
+    logged_ms, notes = _logged_timeout_ms(silences_ms, current_ms, leases_per_timeout)
+    if election_ms is None and logged_ms != current_ms:
+        election_ms = current_ms = logged_ms
+    lease_ms = logged_ms / leases_per_timeout
+    stalls = []
+    downs_s = []
+    for log in logs:
+        log_stalls, log_downs_s = log.step_downs(lease_ms)
+        stalls += log_stalls
+        downs_s += log_downs_s
+    by_end = {stall.end_s: stall for stall in stalls}
+    stalls = sorted(by_end.values(), key=lambda stall: stall.end_s)
+    peers = max(
+        len({event.peer for event in log.events if event.kind == "contact"}) for log in logs
+    )
+    nodes = max(MEMBERS_MIN, peers + 1) | 1
+    days = logged.seconds / DAY_S
+    files = ((log.source, log.process.events()) for log in logs if log.process)
+    events = add_unnamed_files({}, {}, files)
+    size = max(nodes, len(events), *(log.voters for log in logs))
+    servers = server_histories(logs)
+    if len(servers) < size:
+        notes.append("A log shows only its own member's stalls; give the logs of all members.")
+    causes = HashicorpCauses(servers, stalls, size, logged_ms, lease_ms)
+    measured = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
+    logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
+    patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
+    stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
+    members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
+    all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
+    unmeasured = sum(not measured.has(at_s) for at_s in set(downs_s))
+    has_info = any(log.has_info for log in logs)
+    has_pre_vote = any(log.has_pre_vote for log in logs)
+    return ClusterData(
+        members=members,
+        leader=None,
+        version=None,
+        preset=preset,
+        heartbeat_ms=None,
+        election_ms=election_ms,
+        rtt_ms=_equal_round_trips(nodes, rtt_ms),
+        fsyncs=disk,
+        fsyncs_per_s=None,
+        stalls=tuple(stalls),
+        stall_threshold_ms=lease_ms,
+        elections=causes.elections(),
+        days=days,
+        leader_days=days or None,
+        notes=tuple(notes),
+        share_at_timeout=float(logged_ms >= current_ms),
+        timeout_changed=logged_ms != current_ms,
+        lease_ms=lease_ms,
+        unmeasured_stalls=unmeasured,
+        hides_elections=not has_info,
+        outages=tuple(all_outages),
+        shutdowns=stopped,
+        leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
+        pre_vote=has_pre_vote or None,
+        vacancy=causes.vacancy(),
+        lacks_winners=len(servers) < size,
+    )
+
+
+def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | None, ...], ...]:
+    """Return a matrix with the same round trip between any two members."""
+    rows = []
+    for sender in range(nodes):
+        rows.append(tuple(0.0 if peer == sender else rtt_ms for peer in range(nodes)))
+    return tuple(rows)
+
+
+def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
+    """Yield the first crash of each elected member before the next election."""
+    elected = sorted(
+        (event.at_s, name) for name in events for event in events[name] if event.kind == "found"
+    )
+    leaders = {number: name for number, (_, name) in enumerate(elected, 1)}
+    for crash in crashes(events):
+        number = bisect_right(elected, (crash.start_s, crash.member))
+        if leaders.get(number) == crash.member:
+            del leaders[number]
+            yield LoggedFailure(crash.start_s, crash.member, crash.error)
+
+
+def _outages(
+    logs: Sequence[HashicorpLog], brief_s: Collection[float], nodes: int, timeout_ms: float
+) -> Iterator[Outage]:
+    patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
+    campaigns_s = [event.at_s for log in logs for event in log.events if event.kind == "campaign"]
+    # Another campaign may follow the end of the logs.
+    campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
+    campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
+    signs = [sign for log in logs for sign in log.signs(campaigning, brief_s)]
+    covered = {
+        log.source: Spans([(min(log.times_s), max(log.times_s))]) for log in logs if log.times_s
+    }
+    # Without info lines, only a pause in the campaigns shows that a leader was found.
+    gap_s = GAP_S if all(log.has_info for log in logs) else patience_s
+    for outage in outages(signs, covered, nodes, timeout_ms, gap_s):
+        yield replace(outage, members=(*map(os.path.basename, outage.members),))
+
+
+def _logged_timeout_ms(
+    silences_ms: Sequence[float], current_ms: float, leases_per_timeout: float
+) -> tuple[float, list[str]]:
+    """Return the election timeout that applied when the logs were written, and a list of notes.
+
+    A leader never logs a silence that is shorter than its lease, so the shortest logged silence
+    gives an upper bound on the timeout multiplier. There is a note only if the result differs from
+    the current timeout.
+    """
+    longest_ms = min(silences_ms, default=math.inf) * leases_per_timeout
+    if longest_ms >= current_ms:
+        return current_ms, []
+    multiplier = max(1, math.floor(longest_ms / 1000))
+    note = (
+        f"A leader has logged {min(silences_ms):.0f} ms without contact, so the logs were written "
+        f"with a multiplier of at most {multiplier}."
+    )
+    return 1000.0 * multiplier, [note]

@@ -1,0 +1,1 @@
+"""Reads the lines and the timestamps of any log."""

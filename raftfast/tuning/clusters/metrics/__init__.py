@@ -1,0 +1,1 @@
+"""Reads the metrics of etcd members, from their pages and from Prometheus."""

@@ -45,7 +45,7 @@ def is_fresh(stamp: str) -> bool:
 def check() -> None:
     """Raise RaftfastError if the extension was not built from the current source files."""
     # Imported here, because the build runs this file on its own.
-    from ..errors import RaftfastError
+    from raftfast.errors import RaftfastError
 
     simulator = importlib.import_module(f"{__package__}.simulator")
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from itertools import accumulate
 from typing import Any, NamedTuple
 
-from ..errors import InputError
+from raftfast.errors import InputError
 from .wording import shorten
 
 NAMES_WIDTH = 600

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 from typing import Any
 
-from ..errors import InputError
+from raftfast.errors import InputError
 
 _PACKAGES = {"dask": "dask distributed", "python_calamine": "python-calamine"}
 """The packages to install for each library whose import name differs from its package names."""

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from ..errors import InputError
+from raftfast.errors import InputError
 from .type_aliases import FilePath
 
 _outputs: ContextVar[tuple[tuple[str, FilePath], ...]] = ContextVar("outputs", default=())

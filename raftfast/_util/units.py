@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Mapping
 from typing import Any
 
-from ..errors import InputError, Notice
+from raftfast.errors import InputError, Notice
 
 MS_MAX = 1e9
 """The longest time that raftfast accepts, in milliseconds (about eleven and a half days)."""

@@ -8,16 +8,16 @@ import tomllib
 from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._util.error_messages import show
-from .._util.files import read_text
-from ..errors import InputError
-from ..scenarios.schema import dotted
-from ..scenarios.systems.settings import whole_key
-from ..scenarios.values.user_values import SETTINGS
-from ..statistics.metric import full_metric
+from raftfast._util.error_messages import show
+from raftfast._util.files import read_text
+from raftfast.errors import InputError
+from raftfast.scenarios.schema import dotted
+from raftfast.scenarios.systems.settings import whole_key
+from raftfast.scenarios.values.user_values import SETTINGS
+from raftfast.statistics.metric import full_metric
 
 if TYPE_CHECKING:
-    from ..scenarios.scenario import Scenario
+    from raftfast.scenarios.scenario import Scenario
 
 _SCENARIO = "scenario"
 _MEASURED = "measured"

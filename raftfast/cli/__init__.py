@@ -13,11 +13,11 @@ from typing import Any
 
 import click
 
-from .._util.arguments import running_command
-from .._util.printable import in_line, without_commands
-from ..errors import InputError, Notice, RaftfastError
-from ..readers.reading import collecting
-from ..version import VERSION
+from raftfast._util.arguments import running_command
+from raftfast._util.printable import in_line, without_commands
+from raftfast.errors import InputError, Notice, RaftfastError
+from raftfast.readers.reading import collecting
+from raftfast.version import VERSION
 from . import repetitions, usage
 from .completion import complete_files
 from .invocation import TYPED

@@ -22,7 +22,7 @@ class _FileOrPreset(_FileName):
     def shell_complete(
         self, ctx: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
-        from ..scenarios import preset
+        from raftfast.scenarios import preset
 
         presets = [name for name in preset.names() if name.startswith(incomplete)]
         if not presets:

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 import click
 
-from .._util.printable import in_line, without_commands
-from ..readers.reading import brief_lines, merge_readings, readings
+from raftfast._util.printable import in_line, without_commands
+from raftfast.readers.reading import brief_lines, merge_readings, readings
 from .invocation import kept_value
 
 _READINGS_REPORTED = "raftfast.readings_reported"

@@ -9,8 +9,8 @@ from typing import Any
 
 import click
 
-from .._util.outputs import declared_output
-from .._util.units import (
+from raftfast._util.outputs import declared_output
+from raftfast._util.units import (
     COUNTS,
     DAY_MS,
     TIMES_MS,
@@ -21,7 +21,7 @@ from .._util.units import (
     split_rate,
     with_common_unit,
 )
-from ..errors import InputError
+from raftfast.errors import InputError
 
 _DURATION_S_MAX = 1e9
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
@@ -145,9 +145,9 @@ def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
     """Parse a range of times, or a distribution such as {lognormal=[150,0.8]}."""
     if not text.lstrip().startswith("{"):
         return lengths_ms(text)
-    from .._util.error_messages import Origin
-    from ..scenarios.loading.layers import from_overrides
-    from ..scenarios.values.distributions import parse as parse_distribution
+    from raftfast._util.error_messages import Origin
+    from raftfast.scenarios.loading.layers import from_overrides
+    from raftfast.scenarios.values.distributions import parse as parse_distribution
 
     try:
         (layer,) = from_overrides([f"{_TIME_DISTRIBUTION_KEY}={text}"])

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import click
 
-from ..errors import InputError
+from raftfast.errors import InputError
 from .invocation import CHECKED_EACH, option_values
 
 _SUBJECTS = ("against", "fault", "who")
@@ -41,7 +41,7 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
 
 
 def _repeated_keys(overrides: Sequence[str]) -> list[str]:
-    from ..scenarios.systems.settings import whole_key
+    from raftfast.scenarios.systems.settings import whole_key
 
     keys = []
     for text in overrides:

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 import click
 
-from .._util.command_lines import quoted
-from .._util.error_messages import closest_match, hint
+from raftfast._util.command_lines import quoted
+from raftfast._util.error_messages import closest_match, hint
 
 _NAME = "raftfast"
 _COMMAND_HINTS = {
@@ -138,10 +138,10 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
 
 def _matching_override(option: str, argv: Sequence[str]) -> str | None:
     """Return KEY=VALUE for the setting or the scenario key that an option's name abbreviates."""
-    from ..scenarios import preset
-    from ..scenarios.keys.short_keys import resolve_key
-    from ..scenarios.schema import KEYS
-    from ..scenarios.systems.settings import known, without_preset
+    from raftfast.scenarios import preset
+    from raftfast.scenarios.keys.short_keys import resolve_key
+    from raftfast.scenarios.schema import KEYS
+    from raftfast.scenarios.systems.settings import known, without_preset
 
     name = option.lstrip("-")
     if name in known():

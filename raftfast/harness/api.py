@@ -10,17 +10,17 @@ from typing import Any, Literal, overload
 
 import msgspec
 
-from .._util.arguments import naming_arguments
-from .._util.error_messages import reject_arguments
-from .._util.outputs import declared_output
-from .._util.printable import as_argument
-from .._util.type_aliases import FilePath, Progress
-from ..checks.thresholds import parse_threshold_table, read_measured, reject_minimum
-from ..comparisons.failovers import Failovers
-from ..comparisons.measurements.election_rows import compare_benchmarks, has_overall_verdicts
-from ..comparisons.metric_rows import BAND
-from ..comparisons.result import check_options
-from ..errors import InputError, Interrupted, RunError
+from raftfast._util.arguments import naming_arguments
+from raftfast._util.error_messages import reject_arguments
+from raftfast._util.outputs import declared_output
+from raftfast._util.printable import as_argument
+from raftfast._util.type_aliases import FilePath, Progress
+from raftfast.checks.thresholds import parse_threshold_table, read_measured, reject_minimum
+from raftfast.comparisons.failovers import Failovers
+from raftfast.comparisons.measurements.election_rows import compare_benchmarks, has_overall_verdicts
+from raftfast.comparisons.metric_rows import BAND
+from raftfast.comparisons.result import check_options
+from raftfast.errors import InputError, Interrupted, RunError
 from .arguments import (
     PROCESSES_MAX,
     build_method,

@@ -10,12 +10,12 @@ from typing import Any
 
 import msgspec
 
-from .._util.error_messages import Origin
-from .._util.type_aliases import FilePath
-from .._util.units import MS_MAX
-from ..comparisons.api import looks
-from ..errors import InputError
-from ..readers.method import FAULTS, Method
+from raftfast._util.error_messages import Origin
+from raftfast._util.type_aliases import FilePath
+from raftfast._util.units import MS_MAX
+from raftfast.comparisons.api import looks
+from raftfast.errors import InputError
+from raftfast.readers.method import FAULTS, Method
 from .network import SERVERS_MAX
 from .system import System
 

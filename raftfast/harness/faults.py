@@ -8,9 +8,9 @@ import signal
 import time
 from statistics import median
 
-from ..comparisons.failovers import Failover
-from ..errors import RunError
-from ..readers.method import CUTS, cut_links
+from raftfast.comparisons.failovers import Failover
+from raftfast.errors import RunError
+from raftfast.readers.method import CUTS, cut_links
 from .cluster import RealCluster
 from .entries import AT_ONCE_S, EntryKind
 from .rows import judge

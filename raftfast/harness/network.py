@@ -13,7 +13,7 @@ import threading
 from collections.abc import Iterable
 from typing import Any
 
-from ..errors import RunError
+from raftfast.errors import RunError
 from . import switch
 from .processes import search_path
 

@@ -7,27 +7,19 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._util.wording import counted, decimals, duration, joined, percent
-from ..comparisons.elections import CENSORED, further_column
-from ..comparisons.failovers import Failovers
-from ..output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
-from ..output.reports.document import (
-    Chart,
-    Document,
-    Figure,
-    Item,
-    Report,
-    Strong,
-    Table,
-)
-from ..output.reports.run import quantile_table, statistic_rows
-from ..readers.method import LEADER_CHANGED, RESTARTS
-from ..statistics.intervals import PERCENTILES
-from ..statistics.summary import histogram
+from raftfast._util.wording import counted, decimals, duration, joined, percent
+from raftfast.comparisons.elections import CENSORED, further_column
+from raftfast.comparisons.failovers import Failovers
+from raftfast.output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
+from raftfast.output.reports.document import Chart, Document, Figure, Item, Report, Strong, Table
+from raftfast.output.reports.run import quantile_table, statistic_rows
+from raftfast.readers.method import LEADER_CHANGED, RESTARTS
+from raftfast.statistics.intervals import PERCENTILES
+from raftfast.statistics.summary import histogram
 
 if TYPE_CHECKING:
-    from ..checks.api import Verdict
-    from ..comparisons.result import Compared
+    from raftfast.checks.api import Verdict
+    from raftfast.comparisons.result import Compared
 
 _BARS = 10
 _LOG_DELAY_MS = 100
@@ -161,7 +153,7 @@ class FailoversReport(Report):
         return header, rows
 
     def figure(self) -> Figure:
-        from ..output.plots.elections import draw_measured
+        from raftfast.output.plots.elections import draw_measured
 
         sides = {self.measured.name: self.measured.elections}
         return draw_measured(sides, self._headline(), self._about(), made="Measured")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import math
 
-from ..comparisons.failovers import Failover
-from ..readers.method import Method
+from raftfast.comparisons.failovers import Failover
+from raftfast.readers.method import Method
 from .entries import AT_ONCE_S, Claim, EntryKind, Episode
 from .history import ClusterHistory
 

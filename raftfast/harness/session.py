@@ -12,11 +12,11 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from .._util.interrupts import POLL_S, Background
-from .._util.type_aliases import Progress
-from ..comparisons.failovers import Failover, Failovers
-from ..errors import RunError
-from ..readers.method import Method
+from raftfast._util.interrupts import POLL_S, Background
+from raftfast._util.type_aliases import Progress
+from raftfast.comparisons.failovers import Failover, Failovers
+from raftfast.errors import RunError
+from raftfast.readers.method import Method
 from .cluster import RealCluster, ServerError
 from .faults import Injector
 from .processes import ProcessGroups, StoppedError

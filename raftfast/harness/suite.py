@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from .._util.type_aliases import FilePath, Progress
-from ..comparisons.elections import CENSORED
-from ..errors import RunError
-from ..readers.method import CUTS
+from raftfast._util.type_aliases import FilePath, Progress
+from raftfast.comparisons.elections import CENSORED
+from raftfast.errors import RunError
+from raftfast.readers.method import CUTS
 from .arguments import build_method, with_network
 from .cluster import ServerError
 from .session import RowWriter, Session, Variants, WorseVariantError

@@ -5,14 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from .._util.command_lines import command_line
-from .._util.wording import counted, joined
-from ..comparisons.elections import CENSORED, CHANGES, INCIDENT_RATES, applies_to
-from ..comparisons.failovers import Failovers
-from ..output.reports.compare.elections import defects
-from ..output.reports.descriptions import shell
-from ..output.reports.document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
-from ..version import VERSION
+from raftfast._util.command_lines import command_line
+from raftfast._util.wording import counted, joined
+from raftfast.comparisons.elections import CENSORED, CHANGES, INCIDENT_RATES, applies_to
+from raftfast.comparisons.failovers import Failovers
+from raftfast.output.reports.compare.elections import defects
+from raftfast.output.reports.descriptions import shell
+from raftfast.output.reports.document import (
+    CodeText,
+    Document,
+    Figure,
+    Item,
+    Lines,
+    Report,
+    Strong,
+    Table,
+)
+from raftfast.version import VERSION
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult
 
@@ -78,7 +87,7 @@ class FaultSuiteReport(Report):
         return list(rows[0]), [list(row.values()) for row in rows]
 
     def figure(self) -> Figure:
-        from ..output.plots.elections import draw_faults
+        from raftfast.output.plots.elections import draw_faults
 
         panels = {
             f"{name}: {fault.status}": [variant.elections for variant in fault.variants]

@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from .._util.csv_text import csv_text
-from .._util.printable import in_line
-from .._util.type_aliases import FilePath
-from ..comparisons.failovers import Failover, Failovers
-from ..errors import InputError, RunError
-from ..readers.method import VARIANT, header_comments
+from raftfast._util.csv_text import csv_text
+from raftfast._util.printable import in_line
+from raftfast._util.type_aliases import FilePath
+from raftfast.comparisons.failovers import Failover, Failovers
+from raftfast.errors import InputError, RunError
+from raftfast.readers.method import VARIANT, header_comments
 
 
 @contextmanager

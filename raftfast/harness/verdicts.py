@@ -10,19 +10,19 @@ from typing import Any
 
 import msgspec
 
-from .._util.displayed import Displayed
-from ..checks import runner
-from ..checks.baselines.baseline import Baseline
-from ..checks.check_run import CheckRun
-from ..checks.checklist import Checklist
-from ..checks.result import CheckResult
-from ..checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, ByMetric
-from ..comparisons.elections import CENSORED, applies_to
-from ..comparisons.failovers import Failover, Failovers
-from ..comparisons.metrics import is_rate
-from ..errors import RunError
-from ..readers.method import Method
-from ..statistics.intervals import Z
+from raftfast._util.displayed import Displayed
+from raftfast.checks import runner
+from raftfast.checks.baselines.baseline import Baseline
+from raftfast.checks.check_run import CheckRun
+from raftfast.checks.checklist import Checklist
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, ByMetric
+from raftfast.comparisons.elections import CENSORED, applies_to
+from raftfast.comparisons.failovers import Failover, Failovers
+from raftfast.comparisons.metrics import is_rate
+from raftfast.errors import RunError
+from raftfast.readers.method import Method
+from raftfast.statistics.intervals import Z
 from .session import Variants, WorseVariantError
 
 EXIT_BREACHED = 3

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from .._util.interrupts import Background
+from raftfast._util.interrupts import Background
 from .entries import EntryKind, HistoryEntry
 from .processes import RunningCommand
 

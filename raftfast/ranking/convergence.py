@@ -22,17 +22,17 @@ import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
-from .. import engine as engines
-from .._util.limits import NS_PER_MS, ns
-from .._util.wording import counted, duration, joined
-from ..core.config import EngineConfig
-from ..runs.engine_config import engine_config
-from ..runs.worker import Worker
-from ..scenarios.scenario import Scenario
-from ..scenarios.schema import Cluster
-from ..scenarios.simulated import Simulated
-from ..scenarios.strategies.formulas import names_in
-from ..statistics.columns import COLUMNS
+from raftfast import engine as engines
+from raftfast._util.limits import NS_PER_MS, ns
+from raftfast._util.wording import counted, duration, joined
+from raftfast.core.config import EngineConfig
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import Cluster
+from raftfast.scenarios.simulated import Simulated
+from raftfast.scenarios.strategies.formulas import names_in
+from raftfast.statistics.columns import COLUMNS
 
 Item = TypeVar("Item", int, tuple[int, int])
 Outcome = Literal["converges", "flaps", "no working leader"]

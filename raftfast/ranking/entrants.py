@@ -6,14 +6,14 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from .._util.error_messages import Origin
-from ..errors import InputError, Notice
-from ..scenarios.keys.short_keys import full_key
-from ..scenarios.loading.keywords import as_parameter
-from ..scenarios.scenario import Scenario
-from ..scenarios.schema import PARAMETERS
-from ..scenarios.strategies import named_strategies
-from ..scenarios.strategies.formulas import names_in
+from raftfast._util.error_messages import Origin
+from raftfast.errors import InputError, Notice
+from raftfast.scenarios.keys.short_keys import full_key
+from raftfast.scenarios.loading.keywords import as_parameter
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import PARAMETERS
+from raftfast.scenarios.strategies import named_strategies
+from raftfast.scenarios.strategies.formulas import names_in
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from matplotlib.figure import Figure
 
-from ..output.plots.many_sides import Row, draw_many_sides
-from ..scenarios.strategies.named_strategies import all_strategies
-from ..statistics.estimate import Estimate
+from raftfast.output.plots.many_sides import Row, draw_many_sides
+from raftfast.scenarios.strategies.named_strategies import all_strategies
+from raftfast.statistics.estimate import Estimate
 from .result import Leaderboard, Standing
 
 

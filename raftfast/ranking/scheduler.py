@@ -7,9 +7,9 @@ from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from typing import Any, TypeVar
 
-from .._util import cores
-from .._util.processes import Returned, Task, submitter
-from .._util.type_aliases import Progress
+from raftfast._util import cores
+from raftfast._util.processes import Returned, Task, submitter
+from raftfast._util.type_aliases import Progress
 
 Found = TypeVar("Found")
 

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from .._util.error_messages import NAMES_WIDTH
-from .._util.wording import counted, joined
+from raftfast._util.error_messages import NAMES_WIDTH
+from raftfast._util.wording import counted, joined
 
 _NAMES_MAX = 10
 _EXAMPLES_MAX = 4

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
 from typing import TypeVar
 
-from .._util.error_messages import Origin
-from ..errors import InputError
+from raftfast._util.error_messages import Origin
+from raftfast.errors import InputError
 from .benchmarks import formats as benchmarks
 from .benchmarks.go import read_go_events
 from .benchmarks.tool_output import Output

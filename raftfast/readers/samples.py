@@ -20,11 +20,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from .._util.command_lines import quoted
-from .._util.error_messages import Origin, show
-from .._util.units import TIMES_MS
-from .._util.wording import counted, duration, joined
-from ..errors import InputError, Notice
+from raftfast._util.command_lines import quoted
+from raftfast._util.error_messages import Origin, show
+from raftfast._util.units import TIMES_MS
+from raftfast._util.wording import counted, duration, joined
+from raftfast.errors import InputError, Notice
 from . import fio
 from .columns.ambiguities import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
 from .columns.headings import ChosenColumn, Wanted, column_names, non_time_reason

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .._util import cores, memory
-from ..errors import InputError
+from raftfast._util import cores, memory
+from raftfast.errors import InputError
 
 _ALWAYS_ALLOWED_BYTES = 1 << 24
 """Runs may always keep this many bytes, because histograms alone would need about as many."""

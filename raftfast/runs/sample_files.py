@@ -8,11 +8,11 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
-from .._util import extras
-from .._util.arguments import naming_arguments
-from .._util.files import whole_file
-from ..errors import InputError
-from ..statistics.columns import COLUMNS, TIMES, Columns
+from raftfast._util import extras
+from raftfast._util.arguments import naming_arguments
+from raftfast._util.files import whole_file
+from raftfast.errors import InputError
+from raftfast.statistics.columns import COLUMNS, TIMES, Columns
 
 _KEY = "--samples"
 _ROWS = 10_000

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..errors import RaftfastError
-from ..scenarios.scenario import Scenario
-from ..scenarios.values.distributions import median_ms
-from ..statistics.columns import BLOCK
+from raftfast.errors import RaftfastError
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.values.distributions import median_ms
+from raftfast.statistics.columns import BLOCK
 from .engine_config import engine_config
 from .shortcut_obstacles import Obstacle, Suspect, find_obstacle, skips_heartbeats, strategy_suspect
 from .trial_time import time_trials

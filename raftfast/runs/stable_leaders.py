@@ -6,8 +6,8 @@ from functools import partial
 
 import numpy as np
 
-from .._util.interrupts import run_interruptibly
-from ..statistics.columns import COLUMNS
+from raftfast._util.interrupts import run_interruptibly
+from raftfast.statistics.columns import COLUMNS
 from .result import Result
 from .worker import Worker
 

@@ -7,10 +7,10 @@ import threading
 import time
 from typing import NamedTuple
 
-from .. import engine as engines
-from ..core import constants
-from ..scenarios.simulated import Simulated
-from ..statistics.columns import BLOCK
+from raftfast import engine as engines
+from raftfast.core import constants
+from raftfast.scenarios.simulated import Simulated
+from raftfast.statistics.columns import BLOCK
 from .engine_config import engine_config
 from .worker import Worker
 

@@ -11,9 +11,9 @@ from collections.abc import Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._util.error_messages import Origin, suggestions
-from .._util.wording import joined
-from ..errors import InputError
+from raftfast._util.error_messages import Origin, suggestions
+from raftfast._util.wording import joined
+from raftfast.errors import InputError
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable

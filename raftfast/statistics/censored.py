@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from .._util.array_types import Floats, Ints
+from raftfast._util.array_types import Floats, Ints
 from .uncensored import interval_ranks, quantiles
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
-from .._util.array_types import Floats
+from raftfast._util.array_types import Floats
 
 
 def holm(ps: Sequence[float]) -> list[float]:

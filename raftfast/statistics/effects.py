@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.array_types import Floats
+from raftfast._util.array_types import Floats
 from .differences import ALPHA, UNKNOWN, Ends, critical_z
 
 VALUES_MAX = 1000

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from .._util.array_types import Floats
+from raftfast._util.array_types import Floats
 from .columns import COLUMNS, TIMES, Columns
 from .metric import RATE, Metric
 from .summary import RATES

@@ -7,7 +7,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from .._util.array_types import Floats
+from raftfast._util.array_types import Floats
 
 
 def chance_of_ranks(reference: Floats, other: Floats) -> float:

@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from .._util.array_types import Floats, Ints
+from raftfast._util.array_types import Floats, Ints
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 
 IntervalEnds = list[float | None] | None

@@ -9,14 +9,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._util.arguments import caller_origin
-from .._util.error_messages import show
-from .._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
-from ..scenarios.keys.event_fields import key_shape
-from ..scenarios.keys.range_parts import RANGES
-from ..scenarios.schema import KEYS
-from ..scenarios.systems import settings
-from ..statistics.metric import Metric
+from raftfast._util.arguments import caller_origin
+from raftfast._util.error_messages import show
+from raftfast._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
+from raftfast.scenarios.keys.event_fields import key_shape
+from raftfast.scenarios.keys.range_parts import RANGES
+from raftfast.scenarios.schema import KEYS
+from raftfast.scenarios.systems import settings
+from raftfast.statistics.metric import Metric
 from .specs.axes import comparable, parse_list
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ..errors import InputError
-from ..statistics.columns import BLOCK
-from ..statistics.histograms.histograms import Histograms
-from ..version import VERSION
+from raftfast.errors import InputError
+from raftfast.statistics.columns import BLOCK
+from raftfast.statistics.histograms.histograms import Histograms
+from raftfast.version import VERSION
 
 DIGEST_BYTES = 32
 """The size in bytes of the digest for one block of trials."""

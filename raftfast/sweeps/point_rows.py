@@ -7,15 +7,15 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .._util.array_types import Floats, Ints
-from ..scenarios.simulated import Simulated
-from ..statistics.columns import run_digest
-from ..statistics.histograms import rows
-from ..statistics.histograms.batch_summary import BatchSummary
-from ..statistics.histograms.block import HistogramBlock
-from ..statistics.histograms.histograms import Histograms
-from ..statistics.summary import availabilities, availability
-from ..statistics.uncensored import ENDS
+from raftfast._util.array_types import Floats, Ints
+from raftfast.scenarios.simulated import Simulated
+from raftfast.statistics.columns import run_digest
+from raftfast.statistics.histograms import rows
+from raftfast.statistics.histograms.batch_summary import BatchSummary
+from raftfast.statistics.histograms.block import HistogramBlock
+from raftfast.statistics.histograms.histograms import Histograms
+from raftfast.statistics.summary import availabilities, availability
+from raftfast.statistics.uncensored import ENDS
 
 _OUTAGE = rows.METRICS.index("unavailable_ms")
 _MEAN = [[*rows.STATISTICS, *ENDS].index(name) for name in ("mean", "mean.low", "mean.high")]

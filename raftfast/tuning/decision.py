@@ -21,8 +21,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-from .._util.units import MONTH_DAYS
-from ..statistics.counts import poisson_tail
+from raftfast._util.units import MONTH_DAYS
+from raftfast.statistics.counts import poisson_tail
 
 Reason = Literal[
     "longer",

@@ -16,8 +16,7 @@ from build_support.program import COMPILED
 from build_support.translation import run_cython
 from raftfast.core import constants
 from raftfast.core.primitives import arrays, functions, vectors
-
-from ..support.command import ROOT
+from tests.support.command import ROOT
 
 
 def checked(folder, sources, visible=()):

@@ -9,7 +9,7 @@ import zipfile
 
 import pytest
 
-from ..support.command import ROOT
+from tests.support.command import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("both")]
 

@@ -9,8 +9,7 @@ import pytest
 
 from raftfast._compiled import freshness
 from raftfast.errors import RaftfastError
-
-from ..support.command import ROOT
+from tests.support.command import ROOT
 
 SOURCE = '''"""A module."""
 LIMIT = 1

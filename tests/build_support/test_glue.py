@@ -7,8 +7,7 @@ import pytest
 from build_support import glue, translation
 from build_support.glue import with_cheaper_glue
 from build_support.joining import join
-
-from ..support.command import ROOT
+from tests.support.command import ROOT
 
 DEFINITION = re.compile(r"(?ms)^static ([^\n;(]*?)(\w+)\([^\n;]*\{$(.*?)^\}")
 ENTRY = "  __pyx_vtable_Rng.mix = (inlined_void (*)(void))__pyx_f_Rng_mix;\n"

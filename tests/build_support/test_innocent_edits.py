@@ -4,7 +4,6 @@ import pytest
 
 from build_support.options import VECTOR_FLAGS
 from raftfast import engine
-
 from .small_builds import checked, compiled, interpreted
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("both")]

@@ -3,7 +3,6 @@
 import pytest
 
 from build_support.pointers import find_pointers
-
 from .small_builds import checked
 
 OWNER = """

@@ -7,9 +7,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import InputError, check, compare, history
-
-from ..support.benchmark_files import TOOLS, autosave, go, hyperfine, pytest_json, write_run
-from ..support.command import raftfast
+from tests.support.benchmark_files import TOOLS, autosave, go, hyperfine, pytest_json, write_run
+from tests.support.command import raftfast
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 

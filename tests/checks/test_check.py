@@ -16,10 +16,9 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.checks.baselines.baseline import Baseline
-
-from ..support.checks import LAN, Folder
-from ..support.command import ROOT, environment, raftfast
-from ..support.time_limits import PATIENCE_S
+from tests.support.checks import LAN, Folder
+from tests.support.command import ROOT, environment, raftfast
+from tests.support.time_limits import PATIENCE_S
 
 CONSTANT = ("self.votes_granted[server] = 1", "self.votes_granted[server] = 0")
 """A candidate's own vote, and without it: a majority takes one vote more."""

@@ -25,9 +25,8 @@ from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
 from raftfast.output.reports.check.annotations import ANNOTATIONS_MAX, describe_changes
 from raftfast.scenarios.systems.settings import known
-
-from ..support.checks import LAN, Folder
-from ..support.command import raftfast as run_command
+from tests.support.checks import LAN, Folder
+from tests.support.command import raftfast as run_command
 
 NAMED = LAN.replace('"lan"', '"a|b, 100%: <&> \U0001f600"')
 GATE = """[scenario.thresholds]

@@ -15,8 +15,7 @@ import pytest
 from raftfast import InputError, check
 from raftfast.checks.checklist import template
 from raftfast.cli import main
-
-from ..support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder
 
 MEASURED = "measured elections"
 

@@ -11,8 +11,7 @@ import pytest
 
 from raftfast.cli import main
 from raftfast.statistics.histograms.histograms import Histograms
-
-from ..support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder
 
 
 @pytest.fixture

@@ -12,8 +12,7 @@ import scipy.stats
 import raftfast
 from raftfast.statistics.breaches import Limit, mean_p_value
 from raftfast.statistics.summary import Ordered
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

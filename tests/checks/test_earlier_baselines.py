@@ -7,8 +7,7 @@ import pytest
 
 from raftfast import Scenario, check
 from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
-
-from ..support.checks import Folder
+from tests.support.checks import Folder
 
 CUT = """
 trials = 40

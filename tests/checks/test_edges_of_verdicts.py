@@ -14,8 +14,7 @@ from raftfast.readers.method import Method
 from raftfast.statistics.breaches import Limit, mean_p_value
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.summary import Ordered
-
-from ..harness.test_gate import variant
+from tests.harness.test_gate import variant
 from .test_benchmark_runs import folder, said
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path", "untimed_checks")

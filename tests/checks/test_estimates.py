@@ -29,8 +29,7 @@ from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.intervals import PERCENTILES
-
-from ..support.command import in_subprocess, raftfast as command
+from tests.support.command import in_subprocess, raftfast as command
 
 SCENARIOS = {
     "complete": {},

@@ -7,9 +7,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import check
-
-from ..support.benchmark_files import pytest_json, write_run
-from ..support.examples import seeds
+from tests.support.benchmark_files import pytest_json, write_run
+from tests.support.examples import seeds
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 

@@ -10,10 +10,9 @@ import pytest
 import raftfast
 from raftfast.checks.baselines import git
 from raftfast.checks.history.stored_runs import in_numeric_order
-
-from ..support.benchmark_files import TOOLS, write_run
-from ..support.command import raftfast as command
-from ..support.platforms import needs_git
+from tests.support.benchmark_files import TOOLS, write_run
+from tests.support.command import raftfast as command
+from tests.support.platforms import needs_git
 
 pytestmark = needs_git
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ..support.command import ROOT, environment
-from ..support.documents import BLOCK, Session
+from tests.support.command import ROOT, environment
+from tests.support.documents import BLOCK, Session
 
 PYTEST_SUITE = """
 import pytest, product

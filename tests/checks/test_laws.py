@@ -11,8 +11,7 @@ from raftfast.runs.batch import Batch
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios.schema import Stop
 from raftfast.statistics.columns import COLUMNS, Columns
-
-from ..support.examples import seeds
+from tests.support.examples import seeds
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import pytest
 
-from ..support import gate_inputs
-from ..support.command import raftfast
+from tests.support import gate_inputs
+from tests.support.command import raftfast
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path", "untimed_checks")
 

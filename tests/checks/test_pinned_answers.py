@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..support.answers import assert_pinned, cases
+from tests.support.answers import assert_pinned, cases
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path", "untimed_checks")
 

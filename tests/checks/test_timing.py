@@ -9,8 +9,7 @@ import pytest
 
 from raftfast.checks import runner
 from raftfast.checks.baselines.throughput import Throughput
-
-from ..support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder
 
 SPEED = 12.5
 

@@ -21,9 +21,8 @@ from raftfast import InputError, RunError, Scenario, cli
 from raftfast.cli import main
 from raftfast.cli.option_types import integer_parser, seconds
 from raftfast.cli.scenario_options import ScenarioSource, scenario_options
-
-from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import COMMAND, ROOT, environment, raftfast, without_advice
+from tests.support.time_limits import PATIENCE_S
 
 HEAVY = ("numpy", "scipy", "rich", "msgspec")
 

@@ -13,8 +13,7 @@ import pytest
 from raftfast import Scenario, run, sweep
 from raftfast.cli import main
 from raftfast.comparisons import api
-
-from ..support.command import raftfast, without_advice
+from tests.support.command import raftfast, without_advice
 
 REGIONS = """\
 0,68,144,210,80

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ..support.fuzzing import fuzz, raftfast
+from tests.support.fuzzing import fuzz, raftfast
 
 SHORT = ("-n", "2", "-q", "-j", "1", "-p", "stop.limit_ms=500")
 LASTING = ("-p", "stop.on=duration", "-p", "stop.duration_ms=500")

@@ -7,8 +7,7 @@ import click
 import pytest
 
 from raftfast.cli import raftfast as group
-
-from ..support.command import ROOT, raftfast
+from tests.support.command import ROOT, raftfast
 
 CONTEXT = click.Context(group)
 COMMANDS = group.list_commands(CONTEXT)

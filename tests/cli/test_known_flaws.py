@@ -7,9 +7,8 @@ import pytest
 
 import raftfast
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as run_command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as run_command
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="needs running clusters")
 

@@ -8,8 +8,7 @@ import raftfast
 from raftfast._util.pace import Pace
 from raftfast.scenarios.keys.notation import as_typed, in_numbers
 from raftfast.scenarios.loading.layers import parse_value
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 

@@ -14,8 +14,7 @@ import pytest
 from raftfast import InputError, Scenario
 from raftfast.scenarios import preset
 from raftfast.scenarios.strategies import named_strategies, strategy_catalog
-
-from ..support.command import raftfast
+from tests.support.command import raftfast
 
 ENTRIES = strategy_catalog.entries()
 

@@ -4,8 +4,7 @@ import pytest
 
 from raftfast import Scenario
 from raftfast.checks.checklist import Checklist
-
-from ..support.command import raftfast
+from tests.support.command import raftfast
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

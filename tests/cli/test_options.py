@@ -12,8 +12,7 @@ import pytest
 from raftfast import Scenario, run
 from raftfast._util.command_lines import quoted
 from raftfast.cli import main
-
-from ..support.checks import LAN
+from tests.support.checks import LAN
 
 DAYS = 365.25 / 12
 STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"

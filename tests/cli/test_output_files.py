@@ -13,9 +13,8 @@ import pytest
 import raftfast
 from raftfast.cli import raftfast as group
 from raftfast.cli.option_types import OUTPUT
-
-from ..support.command import raftfast as command
-from ..support.fake_system import write_system
+from tests.support.command import raftfast as command
+from tests.support.fake_system import write_system
 
 
 def contents(folder):

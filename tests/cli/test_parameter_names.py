@@ -5,8 +5,7 @@ import shlex
 import pytest
 
 import raftfast
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 FORMULA = "low_ms+NAME*server+5*u"
 FILES = {

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from ..support.command import raftfast
+from tests.support.command import raftfast
 
 TIMES = "election_ms\n" + "\n".join(str(200 + i * 37 % 91) for i in range(40))
 FILES = {

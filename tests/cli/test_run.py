@@ -21,9 +21,8 @@ import pytest
 import raftfast as package
 from raftfast import Scenario
 from raftfast.cli.progress import Reporter
-
-from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import COMMAND, ROOT, environment, raftfast, without_advice
+from tests.support.time_limits import PATIENCE_S
 
 UNSAFE = ("-p", "cluster.nodes=4", "-p", "cluster.quorum=2")
 LOSSY = ("--preset", "paper", "-p", "network.loss=0.3", "-p", "stop.limit_ms=400")

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ..support.command import raftfast
-from ..support.sweeps import TOML, contents
+from tests.support.command import raftfast
+from tests.support.sweeps import TOML, contents
 
 CLUSTER = """
 preset = "etcd-3.5"

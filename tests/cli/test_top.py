@@ -16,9 +16,8 @@ from raftfast.output.reports.sweep.best_points import sections
 from raftfast.output.reports.sweep.facts import facts
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, best_points
 from raftfast.sweeps.runner import sweep
-
-from ..support.command import raftfast
-from ..support.sweeps import SPEC
+from tests.support.command import raftfast
+from tests.support.sweeps import SPEC
 
 P99 = "election_ms.p99"
 VARIED = ("-L", "timeouts.election_ms=[150,300],[300,600]", "-n", "200", "-q")

@@ -10,8 +10,7 @@ import click
 import pytest
 
 from raftfast.cli import main, raftfast
-
-from ..support.command import COMMAND, environment, raftfast as command_line
+from tests.support.command import COMMAND, environment, raftfast as command_line
 
 NODES = "unknown option; did you mean -p cluster.nodes=VALUE?"
 BAD_USAGE = {

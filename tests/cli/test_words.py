@@ -14,8 +14,7 @@ from raftfast.cli import raftfast as commands, repetitions
 from raftfast.scenarios import preset
 from raftfast.scenarios.systems import settings
 from raftfast.sweeps.specs.axes import read_axes
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 sweep = partial(raftfast.sweep, n=20, executor="threads", jobs=1)
 FILES = ["before.csv", "after.csv"]

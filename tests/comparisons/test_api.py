@@ -18,9 +18,8 @@ from raftfast.comparisons.metric_rows import Differences, Trials, compare as row
 from raftfast.comparisons.result import Compared, PairwiseResult, Side, judge_sides
 from raftfast.statistics.corrections import holm
 from raftfast.statistics.differences import Difference
-
-from ..support.command import in_subprocess
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import in_subprocess
+from tests.support.time_limits import PATIENCE_S
 
 PAPER = Scenario.from_dict({"name": "paper"})
 LATER = Scenario.from_dict({"name": "later", "network": {"latency_ms": {"uniform": [1, 7]}}})

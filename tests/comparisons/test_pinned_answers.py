@@ -1,6 +1,6 @@
 """The values and verdicts of `compare` stay as support/answers.py has pinned them."""
 
-from ..support.answers import assert_pinned, cases
+from tests.support.answers import assert_pinned, cases
 
 
 @cases("compare")

@@ -13,9 +13,8 @@ from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
 from raftfast.comparisons.prices import _dominators, dominates
 from raftfast.scenarios.strategies import strategy_catalog
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as run_command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as run_command
 
 FAST = {"timeouts": {"election_ms": [150, 300]}}
 SLOW = {"timeouts": {"election_ms": [1500, 3000]}}

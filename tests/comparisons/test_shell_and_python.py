@@ -5,9 +5,8 @@ import random
 import pytest
 
 import raftfast
-
-from ..support.command import raftfast as command
-from ..support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -6,8 +6,7 @@ import pytest
 import raftfast
 from raftfast import Scenario
 from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
-
-from ..support import shortcuts
+from tests.support import shortcuts
 
 
 def fault(do, after_ms=0, who=0, **fields):

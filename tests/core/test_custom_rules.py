@@ -13,9 +13,8 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
-
-from ..support import rules
-from ..support.examples import SEED, examples, seeds
+from tests.support import rules
+from tests.support.examples import SEED, examples, seeds
 
 HARD = {
     "kind": "cold-start",

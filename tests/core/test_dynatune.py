@@ -19,9 +19,8 @@ from raftfast.runs import worker
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import COLUMNS
-
-from ..support.examples import seeds
-from ..support.scenarios import Draft, short
+from tests.support.examples import seeds
+from tests.support.scenarios import Draft, short
 
 MS = 1_000_000
 CONFIGURED = {"election_ms": [1000, 2000], "heartbeat_ms": 100}

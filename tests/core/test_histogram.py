@@ -14,9 +14,8 @@ from raftfast.engine import VECTOR_WIDTHS
 from raftfast.statistics.columns import COLUMNS, Columns, weighted_sums
 from raftfast.statistics.histograms import bins
 from raftfast.statistics.histograms.histograms import Histograms, new_builder
-
-from ..support.columns import CENSORED, TOP, UNAVAILABLE, columns, draw
-from ..support.examples import examples
+from tests.support.columns import CENSORED, TOP, UNAVAILABLE, columns, draw
+from tests.support.examples import examples
 
 
 def counted(builder, values):

@@ -9,10 +9,9 @@ import pytest
 
 from raftfast import Scenario, run, trace
 from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
-
-from ..support import held as model
-from ..support.examples import seeds
-from ..support.shortcuts import compare
+from tests.support import held as model
+from tests.support.examples import seeds
+from tests.support.shortcuts import compare
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

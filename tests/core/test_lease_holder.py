@@ -11,10 +11,9 @@ import pytest
 
 import raftfast
 from raftfast.scenarios.values.clients import LEASES
+from tests.support.checks import LAN, Folder
+from tests.support.command import raftfast as run_command
 from validation.lease_holders import compare
-
-from ..support.checks import LAN, Folder
-from ..support.command import raftfast as run_command
 
 DATA = Path(__file__).parents[1] / "data"
 CRASH = {

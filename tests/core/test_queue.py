@@ -10,8 +10,7 @@ from hypothesis import given, settings, strategies as st
 
 from raftfast import engine as engines
 from raftfast.core import constants
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 # A small range of times makes ties common; bursts fill the window and the heap.
 steps = st.lists(

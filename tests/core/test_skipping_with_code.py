@@ -10,10 +10,9 @@ from msgspec.structs import astuple
 from raftfast import InputError, Rules, Scenario, engine as engines, run
 from raftfast.rules import METHODS
 from raftfast.runs.engine_config import engine_config
-
-from ..support import rules, shortcut_scenarios
-from ..support.examples import seeds
-from ..support.shortcuts import results, worker_with
+from tests.support import rules, shortcut_scenarios
+from tests.support.examples import seeds
+from tests.support.shortcuts import results, worker_with
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -14,11 +14,10 @@ from raftfast.core.constants import ON_NEW_TERM
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset, schema
 from raftfast.scenarios.faults import fault_events
-
-from ..support import shortcuts
-from ..support.examples import seeds
-from ..support.safety import is_unsafe_on_purpose
-from ..support.scenarios import EVENTS, FREE_KEYS, SHAPES, WITHOUT_EFFECT, Draft, load
+from tests.support import shortcuts
+from tests.support.examples import seeds
+from tests.support.safety import is_unsafe_on_purpose
+from tests.support.scenarios import EVENTS, FREE_KEYS, SHAPES, WITHOUT_EFFECT, Draft, load
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::raftfast.Notice")]
 

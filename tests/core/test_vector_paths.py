@@ -12,8 +12,7 @@ from raftfast.core.shortcuts import lane_config
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
-
-from ..support.shortcuts import worker_with
+from tests.support.shortcuts import worker_with
 from .test_lanes import WITHOUT_LANES
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::raftfast.errors.Notice")]

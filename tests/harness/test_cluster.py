@@ -17,8 +17,7 @@ from raftfast.harness.faults import Injector
 from raftfast.harness.server import Sighting
 from raftfast.harness.system import System
 from raftfast.readers.method import FAULTS
-
-from ..support.fake_system import write_system
+from tests.support.fake_system import write_system
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs the signals of POSIX")
 

@@ -19,10 +19,9 @@ from raftfast.harness.times_file import writing
 from raftfast.harness.verdicts import GateRules
 from raftfast.output.pages.notebook import report
 from raftfast.readers.method import RESTARTS, Method
-
-from ..support.command import raftfast as command
-from ..support.examples import examples
-from ..support.figures import assert_fits
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
+from tests.support.figures import assert_fits
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -21,11 +21,10 @@ from raftfast.harness.cluster import RealCluster
 from raftfast.harness.faults import Injector
 from raftfast.harness.network import Loopback
 from raftfast.harness.server import _get
-
-from ..support.command import COMMAND, environment, raftfast as command
-from ..support.examples import examples
-from ..support.fake_system import SERVER, servers_of, write_system
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import COMMAND, environment, raftfast as command
+from tests.support.examples import examples
+from tests.support.fake_system import SERVER, servers_of, write_system
+from tests.support.time_limits import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the fake server reads /proc")
 

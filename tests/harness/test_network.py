@@ -16,11 +16,10 @@ import pytest
 import raftfast
 from raftfast.harness.network import _may_configure_networks
 from raftfast.harness.processes import search_path
-
-from ..support.command import COMMAND, environment
-from ..support.fake_system import servers_of, write_system
-from ..support.namespaces import network_or_skip
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import COMMAND, environment
+from tests.support.fake_system import servers_of, write_system
+from tests.support.namespaces import network_or_skip
+from tests.support.time_limits import PATIENCE_S
 from .test_measure import soon
 
 

@@ -15,11 +15,10 @@ from raftfast.comparisons.failovers import Failover
 from raftfast.harness import suite
 from raftfast.harness.cluster import SafetyError
 from raftfast.harness.session import WorseVariantError
-
-from ..support.command import ROOT, raftfast as command
-from ..support.examples import examples
-from ..support.fake_system import SERVER, write_system
-from ..support.namespaces import network_or_skip
+from tests.support.command import ROOT, raftfast as command
+from tests.support.examples import examples
+from tests.support.fake_system import SERVER, write_system
+from tests.support.namespaces import network_or_skip
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -12,9 +12,8 @@ import raftfast
 from raftfast.comparisons.failovers import Failover
 from raftfast.harness import api, server, system
 from raftfast.harness.system import System
-
-from ..support.command import raftfast as command
-from ..support.fake_system import write_system
+from tests.support.command import raftfast as command
+from tests.support.fake_system import write_system
 
 
 @pytest.mark.parametrize(

@@ -17,9 +17,8 @@ from raftfast.harness.arguments import round_sizes
 from raftfast.harness.report import FailoversReport
 from raftfast.harness.times_file import writing
 from raftfast.readers.method import Method, header_comments
-
-from ..support.command import raftfast as command
-from ..support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 KILL = Method(servers=3, fault="kill")
 STALL = Method(servers=3, fault="pause", stall_ms=(200.0, 2000.0))

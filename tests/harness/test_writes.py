@@ -14,10 +14,9 @@ import raftfast
 from raftfast.harness.processes import search_path
 from raftfast.harness.system import BUILT_IN
 from raftfast.harness.writes import ATTEMPTS_MAX, WriteAttempts, most_redundant
-
-from ..support.command import raftfast as command
-from ..support.fake_system import SERVER, servers_of, write_system
-from ..support.namespaces import network_or_skip
+from tests.support.command import raftfast as command
+from tests.support.fake_system import SERVER, servers_of, write_system
+from tests.support.namespaces import network_or_skip
 
 pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="the fake server needs /proc"),

@@ -12,9 +12,8 @@ from raftfast.output.formats import table
 from raftfast.output.pages.notebook import report
 from raftfast.output.reports.document import Strong, Table
 from raftfast.tuning.places import texts
-
-from ..support.command import raftfast as command
-from ..support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

@@ -21,7 +21,6 @@ from raftfast.output.reports.compare.trade_offs import RunningSection
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
-
 from .content import assert_says
 from .test_compare_cells import row
 

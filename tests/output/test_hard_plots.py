@@ -13,9 +13,8 @@ from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.sweeps.analysis.selection import GridColumn
 from raftfast.sweeps.specs.axes import Axis
-
-from ..support.command import raftfast
-from ..support.figures import assert_fits
+from tests.support.command import raftfast
+from tests.support.figures import assert_fits
 
 LONG = "a very long name " * 4
 TWELVE = " ".join(f"--strategy {'long_name_' * 5}{i}=uniform_ms+{i // 2}" for i in range(12))

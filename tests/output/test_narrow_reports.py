@@ -17,8 +17,7 @@ from raftfast.output.reports.document import Hint, Listing, Table
 from raftfast.output.reports.sweep.best_points import BestPointsReport
 from raftfast.output.reports.sweep.report import SweepReport
 from raftfast.sweeps.analysis.best_points import best_points
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 AXES = {
     "election-timeout": [1000, 1500],

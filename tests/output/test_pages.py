@@ -12,7 +12,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from ..support.command import raftfast
+from tests.support.command import raftfast
 
 NAME = '</script><b>"$x" &amp; *y*'
 FILE = " named.toml"

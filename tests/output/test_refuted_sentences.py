@@ -10,8 +10,7 @@ from raftfast import InputError, Scenario
 from raftfast.output.reports.descriptions import describe
 from raftfast.runs.timeout_samples import follower_timeouts
 from raftfast.scenarios import preset
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 

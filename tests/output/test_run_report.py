@@ -5,7 +5,6 @@ import numpy as np
 import raftfast
 from raftfast._util.wording import duration, time
 from raftfast.output.reports.run import RunReport, quantile_table, statistic_rows
-
 from .content import assert_says
 
 

@@ -11,8 +11,7 @@ from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.scenarios.keys.short_keys import resolve_key, short_name
 from raftfast.scenarios.schema import KEYS
 from raftfast.statistics.summary import METRICS
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 CRASH = {"do": "crash", "who": "leader", "every_ms": 5000, "for_ms": 1000}
 

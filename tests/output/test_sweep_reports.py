@@ -14,7 +14,6 @@ from raftfast.sweeps.analysis.bins import Span
 from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
 from raftfast.sweeps.analysis.importance import Importance
 from raftfast.sweeps.analysis.regions import Region
-
 from .content import assert_says
 
 P99 = "election_ms.p99"

@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 
 @pytest.mark.slow

@@ -7,8 +7,7 @@ from raftfast.output.formats import table
 from raftfast.output.reports.document import Listing, Table
 from raftfast.output.reports.sweep.point_tables import sections
 from raftfast.sweeps.analysis.best_points import best_points
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 
 @pytest.mark.parametrize(

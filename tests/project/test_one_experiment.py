@@ -18,9 +18,8 @@ from raftfast.scenarios import preset
 from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.schema import Stop
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-
-from ..support.command import raftfast as command
-from ..support.examples import seeds
+from tests.support.command import raftfast as command
+from tests.support.examples import seeds
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.errors.Notice")
 

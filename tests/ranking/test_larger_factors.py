@@ -6,8 +6,7 @@ import pytest
 
 import raftfast
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-
-from ..support.examples import some
+from tests.support.examples import some
 
 TAIL = "failover_tail_ms"
 SCALED = [name for name in all_strategies() if name != "dynatune"]  # Dynatune has no factor.

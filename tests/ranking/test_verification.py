@@ -8,9 +8,8 @@ import raftfast
 from raftfast.ranking import api, verification
 from raftfast.ranking.convergence import CONVERGES, NO_LEADER, Fault, Judge
 from raftfast.ranking.report import run_command
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_COMPILED, reason="simulates for days")]
 

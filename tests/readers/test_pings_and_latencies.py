@@ -14,8 +14,7 @@ from raftfast.errors import InputError
 from raftfast.readers.latencies.latency_tables import read_latencies
 from raftfast.readers.latencies.pings import is_ping
 from raftfast.scenarios.values.distributions import Distribution, parse
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 KEY = "network.latency_ms"
 

@@ -15,8 +15,7 @@ from raftfast import InputError
 from raftfast._util.error_messages import Origin
 from raftfast.comparisons.measurements.fit import read_measured
 from raftfast.readers.latencies.latency_tables import read_latencies
-
-from ..support.examples import examples, seeds
+from tests.support.examples import examples, seeds
 
 FILES = examples(200)
 UNITS = {

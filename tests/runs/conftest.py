@@ -5,8 +5,7 @@ from __future__ import annotations
 import pytest
 
 from raftfast.runs.live import cluster
-
-from ..support.clocks import Clock
+from tests.support.clocks import Clock
 
 
 @pytest.fixture

@@ -19,9 +19,8 @@ from raftfast.runs.traces.trace import trace
 from raftfast.runs.worker import Worker
 from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
-
-from ..support.examples import examples
-from ..support.scenarios import scenarios
+from tests.support.examples import examples
+from tests.support.scenarios import scenarios
 
 EXAMPLES = examples(10)
 SATURATED = Scenario.from_dict(

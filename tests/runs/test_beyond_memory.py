@@ -11,9 +11,8 @@ import raftfast
 from raftfast.runs import api, batch, capacity
 from raftfast.statistics.columns import BLOCK, CHUNK_MAX
 from raftfast.statistics.histograms.counted import CountedTrials
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
 
 compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
 

@@ -21,9 +21,8 @@ from raftfast.runs.live.machine import (
     VoteResponse,
 )
 from raftfast.scenarios.values.timer_policies import SIMPLE_POLICIES
-
-from ..support.examples import examples
-from ..support.machines import MS, NOW, expire, server
+from tests.support.examples import examples
+from tests.support.machines import MS, NOW, expire, server
 
 
 def state(raft: Raft) -> tuple[object, ...]:

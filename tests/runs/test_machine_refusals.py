@@ -24,8 +24,7 @@ from raftfast.runs.live.machine import (
     VoteResponse,
 )
 from raftfast.runs.live.messages import COUNT_MAX, from_packet
-
-from ..support.machines import MS, NOW, candidate, expire, server
+from tests.support.machines import MS, NOW, candidate, expire, server
 
 
 @pytest.mark.parametrize(

@@ -12,8 +12,7 @@ from raftfast.comparisons.simulations.sweep_points import averages
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.faults import builtin
 from raftfast.sweeps.analysis.best_points import best_points
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 METRICS = [x for x in names() if x.endswith(".mean") or x.startswith("rate.")]
 REGRESSIONS = [

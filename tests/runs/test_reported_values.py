@@ -7,8 +7,7 @@ import raftfast
 from raftfast import Notice, RunInterrupted, Scenario, engine
 from raftfast.runs import api
 from raftfast.statistics.histograms import reported_values
-
-from ..conftest import HAS_COMPILED
+from tests.conftest import HAS_COMPILED
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="needs hundreds of thousands of trials")
 

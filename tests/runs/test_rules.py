@@ -17,10 +17,9 @@ from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
 from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-
-from ..support import rules
-from ..support.command import raftfast as run_command
-from ..support.sweeps import RULES, contents, sweep_of_rules
+from tests.support import rules
+from tests.support.command import raftfast as run_command
+from tests.support.sweeps import RULES, contents, sweep_of_rules
 
 FORMULA = "low_ms + step * server + u"
 

@@ -14,8 +14,7 @@ from raftfast.runs.long_run.stalls import faultless_with_stalls
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import schema
 from raftfast.scenarios.diagnostics.running_cluster import failover_notes
-
-from ..conftest import HAS_COMPILED
+from tests.conftest import HAS_COMPILED
 
 EARLY_CRASHES = 3
 CRASHES = 15

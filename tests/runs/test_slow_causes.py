@@ -11,8 +11,7 @@ from raftfast.cli import progress
 from raftfast.runs import slow_causes
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.trial_time import Timing, time_trials
-
-from ..support.command import raftfast
+from tests.support.command import raftfast
 
 STEADY = {"scenario.kind": "steady", "trials": 1000}
 PAUSE = {"do": "pause", "who": 0, "at_ms": 9}

@@ -16,10 +16,9 @@ from raftfast.cli.commands import live
 from raftfast.comparisons.measurements.fit import read_measured
 from raftfast.scenarios import preset
 from raftfast.scenarios.systems import caveats, settings
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
 from validation.figure16 import published_ms, simulated_ms
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as command
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 each_preset = pytest.mark.parametrize("name", preset.names())

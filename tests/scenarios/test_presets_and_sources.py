@@ -7,9 +7,8 @@ import pytest
 
 import raftfast
 from raftfast.scenarios import preset
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 

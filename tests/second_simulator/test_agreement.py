@@ -21,7 +21,6 @@ from numpy.typing import NDArray
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast.statistics.columns import EXCLUDED_FROM_DIGEST
-
 from .model import simulate
 from .results import ALL, SEED, Summary, model_digest, simulated, stored
 from .scenarios import CRASH, FOLLOWED, PRE_VOTE, Tables, lasting, staying

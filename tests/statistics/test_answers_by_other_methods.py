@@ -8,9 +8,8 @@ import pytest
 from scipy import optimize, stats
 
 import raftfast
-
-from ..support.answer_inputs import ROUNDS, SERIES_MS, SPECS, TIMES_MS
-from ..support.answers import ANSWERS, pinned_values
+from tests.support.answer_inputs import ROUNDS, SERIES_MS, SPECS, TIMES_MS
+from tests.support.answers import ANSWERS, pinned_values
 
 Z = stats.norm.ppf(0.975)
 

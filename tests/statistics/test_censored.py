@@ -11,8 +11,7 @@ import pytest
 
 import raftfast
 from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks
-
-from ..support.plain_summary import summarise
+from tests.support.plain_summary import summarise
 
 REPETITIONS = 2000
 GATE = 0.02

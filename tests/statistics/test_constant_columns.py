@@ -13,8 +13,7 @@ from raftfast.core.constants import HISTOGRAM_BLOCK
 from raftfast.statistics.columns import COLUMNS, Columns
 from raftfast.statistics.constant_columns import ConstantColumns
 from raftfast.statistics.histograms.counted import CountedTrials
-
-from ..support.columns import CENSORED, TOP
+from tests.support.columns import CENSORED, TOP
 
 SIZE = HISTOGRAM_BLOCK + 205
 VARYING = 3

@@ -8,8 +8,7 @@ import scipy.stats
 from hypothesis import given, settings, strategies as st
 
 from raftfast.statistics.corrections import CORRECTIONS, benjamini_hochberg, holm
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 # Benjamini and Hochberg, J. R. Statist. Soc. B 57 (1995) 289-300, section 4.1: fifteen tests of
 # the thrombolysis trial of Neuhaus et al.

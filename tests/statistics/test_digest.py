@@ -23,9 +23,8 @@ from raftfast.statistics.columns import (
     weighted_sums,
     weights,
 )
-
-from ..support.columns import columns, draw
-from ..support.examples import examples
+from tests.support.columns import columns, draw
+from tests.support.examples import examples
 
 _KINDS = ["times", "tail", "missing", "counts", "zero", "flags", "many", "some", "top"]
 KINDS = [_KINDS[i % len(_KINDS)] for i in range(len(COLUMNS))]

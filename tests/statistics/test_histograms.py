@@ -31,10 +31,9 @@ from raftfast.statistics.histograms.histograms import (
 )
 from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
 from raftfast.sweeps.point_rows import point_summary
-
-from ..support.columns import CENSORED, TOP, columns, draw, samples
-from ..support.examples import examples
-from ..support.plain_summary import plain_summary
+from tests.support.columns import CENSORED, TOP, columns, draw, samples
+from tests.support.examples import examples
+from tests.support.plain_summary import plain_summary
 
 SHARE = 1 / 2048
 """How far a quantile may lie from the sample's, relative to it."""

@@ -7,9 +7,8 @@ import pytest
 
 import raftfast
 from raftfast.statistics.estimate import share
-
-from ..support.command import raftfast as command
-from ..support.examples import seeds
+from tests.support.command import raftfast as command
+from tests.support.examples import seeds
 
 WEIGHTED = {
     "cluster": {"nodes": 3, "leader": 0},

@@ -14,9 +14,8 @@ from hypothesis import assume, example, given, settings, strategies as st
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
 from raftfast.statistics.summary import histogram, order, rate
-
-from ..support.examples import examples
-from ..support.plain_summary import plain_summary, summarise
+from tests.support.examples import examples
+from tests.support.plain_summary import plain_summary, summarise
 
 REPETITIONS = 2000
 GATE = 0.02

@@ -15,7 +15,6 @@ from pathlib import Path
 from types import MappingProxyType
 
 from raftfast.cli import main
-
 from .time_limits import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]

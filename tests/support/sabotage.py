@@ -24,7 +24,6 @@ from unittest import mock
 from raftfast.checks.baselines.throughput import Throughput
 from raftfast.checks.checklist import template
 from raftfast.cli import main as raftfast_main
-
 from .sabotage_formats import (
     FAILURE,
     OF_GO,

@@ -7,8 +7,7 @@ import pytest
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.adaptive import Adaptive
-
-from ..support.sweeps import SPEC
+from tests.support.sweeps import SPEC
 
 
 @pytest.mark.parametrize(

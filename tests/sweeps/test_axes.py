@@ -18,8 +18,7 @@ from raftfast.sweeps.specs.axes import (
     parse_range,
     read_axes,
 )
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 
 def values(key: str, written: Any) -> list[Any]:

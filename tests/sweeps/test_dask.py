@@ -20,10 +20,9 @@ from raftfast.errors import Notice
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.version import VERSION
-
-from ..support.command import raftfast as run_command, without_advice
-from ..support.sweeps import SPEC, TOML, contents, sweep_command, sweep_of_rules
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import raftfast as run_command, without_advice
+from tests.support.sweeps import SPEC, TOML, contents, sweep_command, sweep_of_rules
+from tests.support.time_limits import PATIENCE_S
 
 BIG = {**SPEC, "trials": 10_000}
 

@@ -13,9 +13,8 @@ import pytest
 from raftfast.sweeps import executors
 from raftfast.sweeps.points import Piece
 from raftfast.sweeps.specs.spec import Spec
-
-from ..support.sweeps import SPEC
-from ..support.time_limits import PATIENCE_S
+from tests.support.sweeps import SPEC
+from tests.support.time_limits import PATIENCE_S
 
 
 @pytest.mark.slow

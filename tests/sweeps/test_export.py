@@ -14,9 +14,8 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import open_for
-
-from ..support.command import raftfast as run
-from ..support.sweeps import SPEC
+from tests.support.command import raftfast as run
+from tests.support.sweeps import SPEC
 
 
 def parquet(result, columns=()):

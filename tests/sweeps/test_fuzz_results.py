@@ -20,9 +20,8 @@ from raftfast.sweeps.part import Part
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.storage import sql_schema
-
-from ..support.examples import seeds
-from ..support.fuzzing import MESSAGE, raftfast
+from tests.support.examples import seeds
+from tests.support.fuzzing import MESSAGE, raftfast
 
 SPEC = """
 name = "small"

@@ -13,8 +13,7 @@ from raftfast.scenarios.strategies import named_strategies
 from raftfast.statistics.columns import run_digest
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.shared_tables import TABLES
-
-from ..support.examples import seeds
+from tests.support.examples import seeds
 
 FORMULA = "uniform_ms + k*server + rtt_ms"
 KEYS = {

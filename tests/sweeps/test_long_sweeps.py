@@ -17,11 +17,10 @@ from raftfast.sweeps.analysis.bins import Bins, is_sampled
 from raftfast.sweeps.analysis.regions import safest
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.spec import Spec
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as command
-from ..support.sweeps import contents
-from ..support.time_limits import PATIENCE_S
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
+from tests.support.sweeps import contents
+from tests.support.time_limits import PATIENCE_S
 
 SAMPLED = """trials = 20
 [base]

@@ -9,8 +9,7 @@ import pytest
 import raftfast
 from raftfast import InputError, SweepResult
 from raftfast.sweeps.storage import shard_copy, store
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 SWEEP = {"sweep": {"nodes": [3, 5], "latency_ms": list(range(1, 11))}}
 

@@ -13,8 +13,7 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import open_for
-
-from ..support.sweeps import SPEC, contents
+from tests.support.sweeps import SPEC, contents
 
 ONE = {**SPEC, "sweep": {"cluster.nodes": [3]}}
 

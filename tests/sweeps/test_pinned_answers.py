@@ -1,6 +1,6 @@
 """The values of `top` and its effects stay as support/answers.py has pinned them."""
 
-from ..support.answers import assert_pinned, cases
+from tests.support.answers import assert_pinned, cases
 
 
 @cases("top")

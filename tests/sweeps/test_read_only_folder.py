@@ -10,8 +10,7 @@ from contextlib import closing
 import pytest
 
 import raftfast
-
-from ..support.command import environment
+from tests.support.command import environment
 
 PROGRAM = """
 import sys, raftfast

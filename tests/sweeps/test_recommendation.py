@@ -8,8 +8,7 @@ import pytest
 import raftfast
 from raftfast import InputError
 from raftfast.sweeps.analysis.recommender import recommend
-
-from ..support.examples import seeds
+from tests.support.examples import seeds
 
 TIMEOUT, HEARTBEAT, VOTE = "timeouts.election_ms", "timeouts.heartbeat_ms", "protocol.pre_vote"
 LATENCY, LOSS, NODES = "network.latency_ms", "network.loss", "cluster.nodes"

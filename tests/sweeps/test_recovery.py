@@ -20,10 +20,9 @@ from raftfast.errors import RunError
 from raftfast.runs.worker import Worker
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
-
-from ..support.command import environment
-from ..support.sweeps import COMMAND, TOML, contents, sweep_command
-from ..support.time_limits import PATIENCE_S
+from tests.support.command import environment
+from tests.support.sweeps import COMMAND, TOML, contents, sweep_command
+from tests.support.time_limits import PATIENCE_S
 
 TRIALS = "2000"
 KILLS = 6

@@ -6,9 +6,8 @@ import numpy as np
 import pytest
 
 from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
-
-from ..support.examples import seeds
-from ..support.invented_sweeps import estimates, limit
+from tests.support.examples import seeds
+from tests.support.invented_sweeps import estimates, limit
 
 NAN = math.nan
 

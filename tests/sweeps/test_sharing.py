@@ -13,8 +13,7 @@ from raftfast import RunError
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.storage.lock import Lock
-
-from ..support.sweeps import SPEC, contents
+from tests.support.sweeps import SPEC, contents
 
 LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM meta').fetchall()"
 

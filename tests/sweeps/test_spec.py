@@ -16,8 +16,7 @@ from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
-
-from ..support.examples import examples
+from tests.support.examples import examples
 
 COMPLETE = """
 name = "timeouts for a WAN"

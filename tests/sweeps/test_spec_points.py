@@ -10,7 +10,6 @@ import raftfast
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
-
 from .test_spec import file
 
 

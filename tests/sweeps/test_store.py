@@ -19,10 +19,9 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import open_for
-
-from ..support.command import raftfast as run
-from ..support.platforms import needs_links
-from ..support.sweeps import COMMAND, SPEC, contents
+from tests.support.command import raftfast as run
+from tests.support.platforms import needs_links
+from tests.support.sweeps import COMMAND, SPEC, contents
 
 TINY = {**SPEC, "trials": 5, "sweep": {"cluster.nodes": [3, 5]}}
 

@@ -11,9 +11,8 @@ import raftfast
 from raftfast.sweeps.analysis.verification import cluster_runs, stored_checks
 from raftfast.sweeps.storage.lock import Lock
 from raftfast.sweeps.storage.sql_schema import text_checksum
-
-from ..conftest import HAS_COMPILED
-from ..support.command import raftfast as run_command
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as run_command
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="needs millions of heartbeats")
 

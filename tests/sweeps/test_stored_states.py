@@ -17,9 +17,8 @@ from raftfast import RunError, SweepResult
 from raftfast.statistics.columns import BLOCK
 from raftfast.sweeps import executors, plan, session
 from raftfast.sweeps.storage.results_file import ResultsFile
-
-from ..support.command import raftfast as command
-from ..support.examples import seeds, some
+from tests.support.command import raftfast as command
+from tests.support.examples import seeds, some
 
 pytestmark = pytest.mark.usefixtures("both", "rough_rates")
 

@@ -21,8 +21,7 @@ from raftfast.statistics.histograms.packing import unpack_samples
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.storage import results_file, store
 from raftfast.sweeps.storage.sql_schema import text_checksum
-
-from ..support.fuzzing import Ended, raftfast
+from tests.support.fuzzing import Ended, raftfast
 
 ESCAPES = "\x1b]0;title\x07\x1b[2J\x9b1m\n\u202elive"
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELECT i, i FROM n"

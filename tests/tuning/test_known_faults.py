@@ -10,11 +10,10 @@ import pytest
 
 import raftfast
 from raftfast.tuning.clusters.cluster_files import read_cluster
+from tests.support.command import raftfast as command
+from tests.support.examples import some
 from validation.known_faults.judge import VIEWS, is_harmful, judged, paired
 from validation.known_faults.recording import MEMBERS, RECORDINGS, STAMP, Change, Recording, shifted
-
-from ..support.command import raftfast as command
-from ..support.examples import some
 
 NAMES = sorted(path.name for path in RECORDINGS.iterdir())
 MIXED = ["etcd34-mixed-1", "etcd35-prevote-mixed-1", "nomad-mixed-1", "consul-once-1"]

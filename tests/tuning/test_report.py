@@ -15,8 +15,7 @@ from raftfast.tuning.inputs import TunedCluster
 from raftfast.tuning.output.findings import diagnosis
 from raftfast.tuning.output.report import TuningReport
 from raftfast.tuning.recommendation import Objective, Option, Recommendation
-
-from ..output.content import assert_says
+from tests.output.content import assert_says
 
 ETCD = Scenario.from_dict({"preset": "etcd-3.5", "clients": {"lease": "kubernetes"}})
 BEAT = {"heartbeat-interval": 100}

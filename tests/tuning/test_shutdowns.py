@@ -7,7 +7,6 @@ from raftfast.tuning.findings import Finding
 from raftfast.tuning.output.findings import diagnosis
 from raftfast.tuning.output.report import TuningReport
 from validation.cluster_files import DAY_S
-
 from .clusters.test_shutdowns import FULL, Cluster
 from .test_evidence import text
 

@@ -5,9 +5,8 @@ import shlex
 
 import pytest
 
+from tests.support.command import raftfast as command
 from validation.cluster_files import History, write_ping
-
-from ..support.command import raftfast as command
 from .test_cases import stalls, started
 from .test_evidence import text
 

@@ -6,8 +6,7 @@ import sys
 
 from raftfast._util import command_lines
 from raftfast._util.command_lines import command_line, quoted
-
-from ..support.command import ROOT, raftfast
+from tests.support.command import ROOT, raftfast
 
 WORDS = [
     "plain",

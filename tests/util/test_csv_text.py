@@ -9,8 +9,7 @@ import json
 import pytest
 
 from raftfast._util.csv_text import csv_text
-
-from ..support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder
 
 TEXTS = ["=1+1", "+SUM(A1)", "-x", "@cmd", "'=1", "''@x", " =1", "=1,2", '="a"']
 """What a spreadsheet could take for a formula, and what looks like an escaped one."""

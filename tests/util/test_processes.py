@@ -16,10 +16,9 @@ import pytest
 
 import raftfast
 from raftfast._util import interrupts, main_script, processes
-
-from ..conftest import HAS_COMPILED
-from ..support.command import environment, raftfast as command
-from ..support.time_limits import PATIENCE_S
+from tests.conftest import HAS_COMPILED
+from tests.support.command import environment, raftfast as command
+from tests.support.time_limits import PATIENCE_S
 
 compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
 STEP_MS = 20

@@ -14,8 +14,7 @@ from raftfast.cli.option_types import integer_parser, lengths_ms, rate, seconds
 from raftfast.errors import Notice
 from raftfast.sweeps.filters import parse_conditions
 from raftfast.sweeps.specs.axes import parse_list, parse_range
-
-from ..support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 
 @pytest.mark.parametrize(

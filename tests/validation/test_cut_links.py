@@ -5,10 +5,9 @@ from pathlib import Path
 import pytest
 
 from raftfast.scenarios import preset
+from tests.conftest import HAS_COMPILED
+from tests.support.examples import some
 from validation import convergence, real_cuts
-
-from ..conftest import HAS_COMPILED
-from ..support.examples import some
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from ..support.command import ROOT, environment
-from ..support.namespaces import network_or_skip
+from tests.support.command import ROOT, environment
+from tests.support.namespaces import network_or_skip
 
 
 @pytest.mark.slow

@@ -7,13 +7,12 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario
+from tests.conftest import HAS_COMPILED
 from validation.twins import __main__ as command, judge, study
 from validation.twins.history import measure
 from validation.twins.libraries import LIBRARIES
 from validation.twins.scripts import DURATION_MS, Script, generate_commit, shrink
 from validation.twins.wrong_rules import RULES
-
-from ..conftest import HAS_COMPILED
 
 compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 from raftfast.harness.network import SwitchedNetwork
-
 from .recording import MEMBERS
 
 SYSTEMS = {  # The program, its extra flags, and its default election timeout in seconds.

@@ -18,7 +18,6 @@ from typing import NamedTuple
 
 import raftfast
 from raftfast.tuning.clusters.cluster_files import read_cluster
-
 from .recording import MEMBERS, RECORDINGS, Change, Recording, Shifts
 
 RIGHT = {

@@ -12,7 +12,6 @@ import msgspec
 import numpy as np
 
 import raftfast
-
 from .history import commit_columns, measure
 from .judge import COUNTS, NO_WINNER, TIMES, Columns, Gap, Summary, differences, explains, summarise
 from .libraries import Library

@@ -14,7 +14,6 @@ from unittest.mock import patch
 from raftfast import Scenario
 from raftfast.core.constants import NONE, ON_TIMER_RESET, ROLE_LEADER
 from raftfast.core.protocol.raft import RaftServers
-
 from .judge import Columns
 from .libraries import LIBRARIES
 from .study import read_records, simulate, verdict

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from ...errors import InputError, Notice
-from ...readers.reading import announce, collecting, readings
+from raftfast.errors import InputError, Notice
+from raftfast.readers.reading import announce, collecting, readings
 
 _NO_BLOB = "0" * 40
 _LINK_MODE = "120000"

@@ -20,14 +20,14 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from ... import engine as engines
-from ..._util.interrupts import run_interruptibly
-from ...runs.engine_config import engine_config
-from ...runs.worker import Worker
-from ...scenarios.scenario import Scenario
-from ...statistics.intervals import quantile_ranks
-from ..result import ADVICE, CheckResult, Reason
-from ..thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
+from raftfast import engine as engines
+from raftfast._util.interrupts import run_interruptibly
+from raftfast.checks.result import ADVICE, CheckResult, Reason
+from raftfast.checks.thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.scenario import Scenario
+from raftfast.statistics.intervals import quantile_ranks
 
 ROUNDS = 11
 """The number of timed turns per measurement, unless a single trial takes longer than TURN_MAX_S."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...comparisons.elections import CENSORED
-from ...readers.method import Method
-from ...scenarios.preset import is_before
-from ..baselines.baseline import Baseline
-from ..result import CheckResult
-from ..thresholds import BREACHED, Threshold, part_name
+from raftfast.checks.baselines.baseline import Baseline
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import BREACHED, Threshold, part_name
+from raftfast.comparisons.elections import CENSORED
+from raftfast.readers.method import Method
+from raftfast.scenarios.preset import is_before
 from .outcomes import CheckedPackage
 
 _FIRST_RELEASE = "0.9.0"

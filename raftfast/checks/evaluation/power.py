@@ -5,11 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...comparisons.elections import CHANGES
-from ...comparisons.metrics import PAIRWISE_METRICS, is_rate, unrestricted_name
-from ...statistics.metric import Metric
-from ..result import CheckResult
-from ..thresholds import (
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import (
     ALL,
     BREACHED,
     DIGEST,
@@ -20,6 +17,9 @@ from ..thresholds import (
     interval_factor,
     limits_slowdown,
 )
+from raftfast.comparisons.elections import CHANGES
+from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate, unrestricted_name
+from raftfast.statistics.metric import Metric
 
 _INSENSITIVE = 0.2
 """A test is insensitive if its interval exceeds the threshold by this fraction of the baseline."""

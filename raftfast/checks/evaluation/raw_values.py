@@ -9,16 +9,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...comparisons.elections import CENSORED, Elections, applies_to, without_limit
-from ...comparisons.measurements.benchmark_runs import failed_rounds
-from ...comparisons.sides import TwoSides
-from ...statistics.benchmark_runs import values_ms, without_timer
-from ...statistics.estimate import Estimate
-from ...statistics.metric import Metric
-from ...statistics.observed import Observed, observed
-from ..baselines.record import Record
-from ..result import CheckResult
-from ..thresholds import BREACHED, Threshold
+from raftfast.checks.baselines.record import Record
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import BREACHED, Threshold
+from raftfast.comparisons.elections import CENSORED, Elections, applies_to, without_limit
+from raftfast.comparisons.measurements.benchmark_runs import failed_rounds
+from raftfast.comparisons.sides import TwoSides
+from raftfast.statistics.benchmark_runs import values_ms, without_timer
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.observed import Observed, observed
 
 _TIMES_MIN = 3
 """The minimum number of individual times. A smaller sample may double by chance."""

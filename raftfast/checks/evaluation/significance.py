@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...comparisons.metrics import unrestricted_name
-from ...statistics import breaches
-from ...statistics.breaches import Hits, Limit
-from ...statistics.differences import ALPHA
-from ...statistics.metric import Metric
-from ...statistics.observed import Observed
-from ...statistics.ranks import chance_of_ranks
-from ..thresholds import Threshold
+from raftfast.checks.thresholds import Threshold
+from raftfast.comparisons.metrics import unrestricted_name
+from raftfast.statistics import breaches
+from raftfast.statistics.breaches import Hits, Limit
+from raftfast.statistics.differences import ALPHA
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.observed import Observed
+from raftfast.statistics.ranks import chance_of_ranks
 
 _SMALL_SAMPLE = 20
 """Samples smaller than this also get the rank test, because their intervals are wide."""

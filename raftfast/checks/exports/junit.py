@@ -6,10 +6,10 @@ import re
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from ..check_run import CheckRun
-from ..evaluation.outcomes import CheckedScenario
-from ..result import CHANGED, CheckResult
-from ..thresholds import BREACHED, UNCHECKED
+from raftfast.checks.check_run import CheckRun
+from raftfast.checks.evaluation.outcomes import CheckedScenario
+from raftfast.checks.result import CHANGED, CheckResult
+from raftfast.checks.thresholds import BREACHED, UNCHECKED
 
 _FORBIDDEN = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 

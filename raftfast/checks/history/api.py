@@ -9,23 +9,23 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ..._util.arguments import naming_arguments
-from ..._util.error_messages import listed
-from ..._util.outputs import check_input
-from ..._util.type_aliases import FilePath
-from ..._util.units import unit_length_ms
-from ..._util.wording import joined, plural
-from ...comparisons.elections import Elections
-from ...comparisons.measurements.benchmark_origins import origin_notes
-from ...comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
-from ...comparisons.measurements.election_files import joined_elections, read_files
-from ...comparisons.measurements.moved_tests import with_latest_paths
-from ...errors import InputError, Notice
-from ...statistics.metric import single_metric
-from .. import thresholds
-from ..baselines import git
-from ..baselines.baseline import ReadTimes
-from ..checklist import Checklist
+from raftfast._util.arguments import naming_arguments
+from raftfast._util.error_messages import listed
+from raftfast._util.outputs import check_input
+from raftfast._util.type_aliases import FilePath
+from raftfast._util.units import unit_length_ms
+from raftfast._util.wording import joined, plural
+from raftfast.checks import thresholds
+from raftfast.checks.baselines import git
+from raftfast.checks.baselines.baseline import ReadTimes
+from raftfast.checks.checklist import Checklist
+from raftfast.comparisons.elections import Elections
+from raftfast.comparisons.measurements.benchmark_origins import origin_notes
+from raftfast.comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
+from raftfast.comparisons.measurements.election_files import joined_elections, read_files
+from raftfast.comparisons.measurements.moved_tests import with_latest_paths
+from raftfast.errors import InputError, Notice
+from raftfast.statistics.metric import single_metric
 from .commit_runs import add_file_trends, expand_to_files, mark_reruns, merge_reruns
 from .result import History, Trend, Version
 from .stored_runs import in_numeric_order, stored_runs

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
-from ..._util.error_messages import Origin
-from ...comparisons.elections import CENSORED, is_known
-from ...comparisons.measurements.benchmark_origins import is_clean_commit
-from ...comparisons.measurements.benchmark_runs import MINIMUM, run_metrics
-from ...comparisons.measurements.election_files import joined_elections
-from ...readers.folders import as_runs
-from ...readers.method import Method
-from ...statistics.metric import Metric, full_metric
+from raftfast._util.error_messages import Origin
+from raftfast.comparisons.elections import CENSORED, is_known
+from raftfast.comparisons.measurements.benchmark_origins import is_clean_commit
+from raftfast.comparisons.measurements.benchmark_runs import MINIMUM, run_metrics
+from raftfast.comparisons.measurements.election_files import joined_elections
+from raftfast.readers.folders import as_runs
+from raftfast.readers.method import Method
+from raftfast.statistics.metric import Metric, full_metric
 from .benchmark_trends import best_points
 from .result import HistoryPoint, HistoryStep, Trend, Version
 

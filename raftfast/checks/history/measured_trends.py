@@ -8,13 +8,13 @@ from itertools import pairwise
 
 import numpy as np
 
-from ...comparisons.elections import CENSORED, Elections, election_estimate, further_column
-from ...comparisons.measurements.election_differences import difference_between
-from ...statistics.differences import Difference, zero_difference
-from ...statistics.estimate import Estimate
-from ...statistics.intervals import Z
-from ...statistics.metric import Metric
-from ...statistics.steps import fits_a_drift
+from raftfast.comparisons.elections import CENSORED, Elections, election_estimate, further_column
+from raftfast.comparisons.measurements.election_differences import difference_between
+from raftfast.statistics.differences import Difference, zero_difference
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.intervals import Z
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.steps import fits_a_drift
 from .measured_steps import find_outliers, metric_steps, shared_steps
 from .result import HistoryPoint, HistoryStep, Trend
 from .trend_points import build_points, implied_variances, proven_steps

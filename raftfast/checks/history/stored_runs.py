@@ -9,11 +9,11 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from ..._util.error_messages import Origin
-from ..._util.wording import common_prefix_length
-from ...errors import InputError
-from ...readers.benchmarks.formats import PYTEST
-from ...readers.folders import run_files
+from raftfast._util.error_messages import Origin
+from raftfast._util.wording import common_prefix_length
+from raftfast.errors import InputError
+from raftfast.readers.benchmarks.formats import PYTEST
+from raftfast.readers.folders import run_files
 from .result import Version
 
 Load = Callable[[str, str], Version]

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..._util.array_types import Floats
-from ...statistics.estimate import Estimate
-from ...statistics.intervals import Z
+from raftfast._util.array_types import Floats
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.intervals import Z
 from .result import HistoryPoint, HistoryStep
 
 

@@ -6,10 +6,10 @@ import os
 from functools import cache, partial
 from itertools import pairwise
 
-from ..._util.wording import counted
-from ...errors import InputError
-from ..baselines import git
-from ..baselines.baseline import Baseline, ReadTimes
+from raftfast._util.wording import counted
+from raftfast.checks.baselines import git
+from raftfast.checks.baselines.baseline import Baseline, ReadTimes
+from raftfast.errors import InputError
 from .result import Version
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ...output import formats
-from ..help import LongCommand, heading
-from ..options import column_arguments, column_options, examples, format_option
-from ..output import plot_options, show
+from raftfast.cli.help import LongCommand, heading
+from raftfast.cli.options import column_arguments, column_options, examples, format_option
+from raftfast.cli.output import plot_options, show
+from raftfast.output import formats
 
 _CHECKS = "raftfast.toml"
 
@@ -58,8 +58,8 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     A step change is a lasting shift that is too large to be sampling error or noise between runs.
     See docs/reference/check-files.md for the details.
     """
-    from ...checks.history.api import history
-    from ...output.reports.check.history import HistoryReport
+    from raftfast.checks.history.api import history
+    from raftfast.output.reports.check.history import HistoryReport
 
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
     result = history(*paths, metrics=names, checks=checks, **column_arguments())

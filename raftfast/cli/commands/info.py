@@ -10,12 +10,12 @@ from typing import Any
 
 import click
 
-from ..._util import cores
-from ...output import formats
-from ...output.reports.document import Item, Listing, Table
-from ...version import VERSION
-from ..options import format_option
-from ..output import show
+from raftfast._util import cores
+from raftfast.cli.options import format_option
+from raftfast.cli.output import show
+from raftfast.output import formats
+from raftfast.output.reports.document import Item, Listing, Table
+from raftfast.version import VERSION
 
 _BUILDERS = {"GCC": rb"GCC: \([^)\0]*\) ([\w.+-]+)", "clang": rb"clang version ([\w.+-]+)"}
 _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
@@ -42,7 +42,7 @@ def command() -> None:
 def _facts() -> dict[str, Any]:
     from importlib import metadata
 
-    from ... import engine
+    from raftfast import engine
 
     backend = engine.name()
     built = _built_with() if backend == engine.COMPILED else None
@@ -63,7 +63,7 @@ def _facts() -> dict[str, Any]:
 
 def _built_with() -> str | None:
     """Return the compilers that built the extension, or None if the binary does not name them."""
-    from ... import engine
+    from raftfast import engine
 
     binary = Path(str(engine.load(engine.COMPILED).__file__)).read_bytes()
     tools = []

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ..._util.wording import joined
-from ...errors import RunError
-from ..option_types import seconds
-from ..options import combine_options, examples, seed_option
-from ..scenario_options import (
+from raftfast._util.wording import joined
+from raftfast.cli.option_types import seconds
+from raftfast.cli.options import combine_options, examples, seed_option
+from raftfast.cli.scenario_options import (
     ScenarioSource,
     builtin_option,
     keys_option,
@@ -16,6 +15,7 @@ from ..scenario_options import (
     preset_option,
     strategy_option,
 )
+from raftfast.errors import RunError
 
 PRESETS = ("availsim", "default", "gist-2015", "paper")
 """The presets that can run in real time. They are listed here because loading all presets would
@@ -72,7 +72,7 @@ def command(
     """
     is_default = source == ScenarioSource(overrides=source.overrides)
     scenario = source.load(_DEFAULTS if is_default else None)
-    from ...runs.live.cluster import live
+    from raftfast.runs.live.cluster import live
 
     if seed is None:
         seed = scenario.seed

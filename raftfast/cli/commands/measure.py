@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from ..._util.units import FRACTION_UNITS, TIMES_MS
-from ...errors import InputError
-from ...output.formats import FORMATS
-from ..help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
-from ..invocation import is_given
-from ..messages import print_advice, print_message
-from ..option_types import OUTPUT, integer_parser, lengths_ms, quantity
-from ..options import band_option, examples, format_option, progress_option, quiet_option
-from ..output import plot_options, show
-from ..usage import MEASURE_THEN_CHECK
+from raftfast._util.units import FRACTION_UNITS, TIMES_MS
+from raftfast.cli.help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
+from raftfast.cli.invocation import is_given
+from raftfast.cli.messages import print_advice, print_message
+from raftfast.cli.option_types import OUTPUT, integer_parser, lengths_ms, quantity
+from raftfast.cli.options import band_option, examples, format_option, progress_option, quiet_option
+from raftfast.cli.output import plot_options, show
+from raftfast.cli.usage import MEASURE_THEN_CHECK
+from raftfast.errors import InputError
+from raftfast.output.formats import FORMATS
 
 if TYPE_CHECKING:
-    from ...comparisons.failovers import Failovers
-    from ...harness.verdicts import SuiteResult
+    from raftfast.comparisons.failovers import Failovers
+    from raftfast.harness.verdicts import SuiteResult
 
 _FAULTS = (
     "kill",
@@ -228,9 +228,9 @@ def command(
     are compared with the first. No server is left running, even if raftfast is killed. See
     docs/reference/measure.md for the faults.
     """
-    from ...harness.api import MeasurementInterrupted, measure
-    from ...harness.verdicts import SuiteResult
-    from ..progress import progress_reporter
+    from raftfast.cli.progress import progress_reporter
+    from raftfast.harness.api import MeasurementInterrupted, measure
+    from raftfast.harness.verdicts import SuiteResult
 
     if is_given("band") and len(systems) == 1 and not vary:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
@@ -271,7 +271,7 @@ def command(
 
 
 def _show_suite(result: SuiteResult, is_gate: bool) -> None:
-    from ...harness.suite_report import FaultSuiteReport
+    from raftfast.harness.suite_report import FaultSuiteReport
 
     show(FaultSuiteReport(result))
     if result.is_interrupted:
@@ -290,9 +290,9 @@ def _show_fault(
     is_partial: bool,
     check_options: dict[str, Any] | None,
 ) -> None:
-    from ...checks.api import check
-    from ...comparisons.api import compare
-    from ...harness.report import FailoversReport, VariantsReport
+    from raftfast.checks.api import check
+    from raftfast.comparisons.api import compare
+    from raftfast.harness.report import FailoversReport, VariantsReport
 
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ...output import formats
-from ...output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
-from ..options import format_option
-from ..output import show
-from ..scenario_options import complete_preset
+from raftfast.cli.options import format_option
+from raftfast.cli.output import show
+from raftfast.cli.scenario_options import complete_preset
+from raftfast.output import formats
+from raftfast.output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
 
 if TYPE_CHECKING:
-    from ...scenarios.preset import About
+    from raftfast.scenarios.preset import About
 
 _HEADINGS = {
     "systems": "Systems",
@@ -36,7 +36,7 @@ _HEADINGS = {
 @format_option(*formats.FORMATS)
 def command(name: str | None, lists_all: bool) -> None:
     """List the presets, or show the preset NAME with its sources, limitations and TOML text."""
-    from ...scenarios import preset
+    from raftfast.scenarios import preset
 
     if name is None:
         presets = {preset_name: preset.describe(preset_name) for preset_name in preset.names()}
@@ -46,9 +46,9 @@ def command(name: str | None, lists_all: bool) -> None:
 
 
 def _show_preset(name: str) -> None:
-    from ...scenarios import preset
-    from ...scenarios.scenario import Scenario
-    from ...scenarios.systems import round_trips
+    from raftfast.scenarios import preset
+    from raftfast.scenarios.scenario import Scenario
+    from raftfast.scenarios.systems import round_trips
 
     toml = preset.text(name)
     about = preset.describe(name)
@@ -96,7 +96,7 @@ def _show_preset(name: str) -> None:
 
 
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
-    from ...scenarios.preset import VALIDATIONS
+    from raftfast.scenarios.preset import VALIDATIONS
 
     shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
     name_width = max(len(name) for name in shown)

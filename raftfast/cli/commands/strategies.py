@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ..._util.toml import inline, pairs
-from ..._util.wording import joined, time
-from ...output import formats
-from ...output.reports.descriptions import WIDTH
-from ...output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
-from ..options import format_option
-from ..output import show
+from raftfast._util.toml import inline, pairs
+from raftfast._util.wording import joined, time
+from raftfast.cli.options import format_option
+from raftfast.cli.output import show
+from raftfast.output import formats
+from raftfast.output.reports.descriptions import WIDTH
+from raftfast.output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
 
 if TYPE_CHECKING:
-    from ...output.reports.document import Item
-    from ...scenarios.strategies.named_strategies import NamedStrategy
-    from ...scenarios.strategies.strategy_catalog import CatalogEntry
+    from raftfast.output.reports.document import Item
+    from raftfast.scenarios.strategies.named_strategies import NamedStrategy
+    from raftfast.scenarios.strategies.strategy_catalog import CatalogEntry
 
     Named = Mapping[str, NamedStrategy]
 
@@ -42,8 +42,8 @@ _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from ...scenarios.strategies.named_strategies import all_strategies
-    from ...scenarios.strategies.strategy_catalog import entries
+    from raftfast.scenarios.strategies.named_strategies import all_strategies
+    from raftfast.scenarios.strategies.strategy_catalog import entries
 
     words = list(all_strategies())
     for entry in entries():
@@ -75,7 +75,7 @@ def command(name: str | None, verbose: bool) -> None:
     """
     from msgspec.structs import asdict
 
-    from ...scenarios.strategies import strategy_catalog
+    from raftfast.scenarios.strategies import strategy_catalog
 
     named, entries = strategy_catalog.find_all(name)
 
@@ -185,8 +185,8 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
 
 def _pareto_table() -> list[Item]:
     """Return a table of the rules that are not dominated in any of the simulated networks."""
-    from ...comparisons.prices import dominates
-    from ...scenarios.strategies.strategy_catalog import costs
+    from raftfast.comparisons.prices import dominates
+    from raftfast.scenarios.strategies.strategy_catalog import costs
 
     costs_by_network = costs()
     dominated = set()
@@ -217,7 +217,7 @@ def _cost(cost: Sequence[float]) -> str:
 
 def _costs(entry: CatalogEntry) -> str:
     """Return the cost of a strategy in each network, beside the cost of the default."""
-    from ...scenarios.strategies.strategy_catalog import costs
+    from raftfast.scenarios.strategies.strategy_catalog import costs
 
     parts = (
         f"{place}: {_cost(cost[entry.name])} (default {_cost(cost['default'])})"

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...runs.problems import Claim
-from ...scenarios.diagnostics.event_warnings import cumulative_partition_warnings
-from ...scenarios.scenario import Scenario
-from ...scenarios.systems.caveats import late_events
-from ...sweeps.analysis.decision.problems import sweep_caveats
-from ...sweeps.heartbeats import first_rounded
-from ...sweeps.specs.spec import Spec
-from ..messages import advise_once, print_advice
+from raftfast.cli.messages import advise_once, print_advice
+from raftfast.runs.problems import Claim
+from raftfast.scenarios.diagnostics.event_warnings import cumulative_partition_warnings
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.systems.caveats import late_events
+from raftfast.sweeps.analysis.decision.problems import sweep_caveats
+from raftfast.sweeps.heartbeats import first_rounded
+from raftfast.sweeps.specs.spec import Spec
 from .run import equal_timeouts
 
 _CAVEAT_POINTS = 20

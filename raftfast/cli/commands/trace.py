@@ -7,15 +7,15 @@ from functools import partial
 
 import click
 
-from ..._util.limits import INT64_MAX
-from ...errors import RunError
-from ...output import formats
-from ..help import LongCommand, heading
-from ..messages import advise_once
-from ..option_types import integer_parser
-from ..options import RunOptions, examples, run_options
-from ..output import plot_options, show
-from ..scenario_options import ScenarioSource, scenario_options
+from raftfast._util.limits import INT64_MAX
+from raftfast.cli.help import LongCommand, heading
+from raftfast.cli.messages import advise_once
+from raftfast.cli.option_types import integer_parser
+from raftfast.cli.options import RunOptions, examples, run_options
+from raftfast.cli.output import plot_options, show
+from raftfast.cli.scenario_options import ScenarioSource, scenario_options
+from raftfast.errors import RunError
+from raftfast.output import formats
 from .run import simulate
 
 _WORST = "worst"
@@ -62,9 +62,9 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
     The text and table formats give the same output.
     """
     scenario = source.load()
-    from ...output.reports.trace import TraceReport
-    from ...runs.problems import gather_caveats, warn_of_problems
-    from ...runs.traces.trace import trace
+    from raftfast.output.reports.trace import TraceReport
+    from raftfast.runs.problems import gather_caveats, warn_of_problems
+    from raftfast.runs.traces.trace import trace
 
     warn_of_problems({"": scenario})
     advise_once(gather_caveats({"": scenario}).notes)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from ..._util.error_messages import listed
-from ..._util.wording import joined
-from ..elections import Elections
+from raftfast._util.error_messages import listed
+from raftfast._util.wording import joined
+from raftfast.comparisons.elections import Elections
 from .moved_tests import move_notes
 
 _ID_SHOWN = 7

@@ -9,20 +9,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..._util.arguments import add_argument_hint
-from ..._util.toml import inline
-from ..._util.type_aliases import Progress
-from ...errors import InputError, Notice
-from ...readers.method import Method
-from ...readers.times.election_times import ElectionTimes
-from ...runs.api import run
-from ...runs.capacity import require_samples
-from ...runs.result import Result
-from ...scenarios.scenario import Scenario
-from ...statistics.differences import Difference
-from ..elections import Elections, elections
-from ..result import Compared, PairwiseResult, Side
-from ..verdicts import SIGNIFICANT
+from raftfast._util.arguments import add_argument_hint
+from raftfast._util.toml import inline
+from raftfast._util.type_aliases import Progress
+from raftfast.comparisons.elections import Elections, elections
+from raftfast.comparisons.result import Compared, PairwiseResult, Side
+from raftfast.comparisons.verdicts import SIGNIFICANT
+from raftfast.errors import InputError, Notice
+from raftfast.readers.method import Method
+from raftfast.readers.times.election_times import ElectionTimes
+from raftfast.runs.api import run
+from raftfast.runs.capacity import require_samples
+from raftfast.runs.result import Result
+from raftfast.scenarios.scenario import Scenario
+from raftfast.statistics.differences import Difference
 from .election_rows import compare_benchmarks
 from .files import join_groups
 from .fit import (

@@ -6,7 +6,14 @@ from dataclasses import replace
 
 import numpy as np
 
-from ...statistics.differences import (
+from raftfast.comparisons.elections import (
+    CENSORED,
+    INCIDENT_RATES,
+    Elections,
+    election_estimate,
+    metric_hits,
+)
+from raftfast.statistics.differences import (
     ALPHA,
     Difference,
     bursty_rate_difference,
@@ -14,10 +21,9 @@ from ...statistics.differences import (
     without_interval,
     zero_difference,
 )
-from ...statistics.means import mean_difference, moment_difference
-from ...statistics.metric import Metric
-from ...statistics.quantiles import Sample, quantile_difference
-from ..elections import CENSORED, INCIDENT_RATES, Elections, election_estimate, metric_hits
+from raftfast.statistics.means import mean_difference, moment_difference
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.quantiles import Sample, quantile_difference
 
 
 def difference_between(

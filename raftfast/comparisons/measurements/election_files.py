@@ -8,16 +8,16 @@ from collections.abc import Iterable, Mapping, Sequence
 import msgspec
 import numpy as np
 
-from ..._util.error_messages import Origin
-from ...errors import InputError, Notice
-from ...readers.columns.headings import ELECTIONS, Wanted
-from ...readers.columns.outcomes import checked_criteria
-from ...readers.folders import read_times
-from ...readers.method import Method, pooled_method
-from ...readers.run_summary import RunSummary
-from ...readers.times.benchmark_names import disambiguate_names, match_names
-from ...readers.times.election_times import ElectionTimes
-from ..elections import Elections, elections, further_columns
+from raftfast._util.error_messages import Origin
+from raftfast.comparisons.elections import Elections, elections, further_columns
+from raftfast.errors import InputError, Notice
+from raftfast.readers.columns.headings import ELECTIONS, Wanted
+from raftfast.readers.columns.outcomes import checked_criteria
+from raftfast.readers.folders import read_times
+from raftfast.readers.method import Method, pooled_method
+from raftfast.readers.run_summary import RunSummary
+from raftfast.readers.times.benchmark_names import disambiguate_names, match_names
+from raftfast.readers.times.election_times import ElectionTimes
 from .moved_tests import with_latest_paths
 
 Side = Mapping[str, Elections]

@@ -6,13 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from ..._util.error_messages import Origin
-from ..._util.wording import time_text
-from ...errors import InputError
-from ...readers.method import LATER_TIMES
-from ...statistics.differences import ALPHA
-from ...statistics.metric import full_metric
-from ..elections import (
+from raftfast._util.error_messages import Origin
+from raftfast._util.wording import time_text
+from raftfast.comparisons.elections import (
     CENSORED,
     CHANGES,
     INCIDENT_RATES,
@@ -23,9 +19,13 @@ from ..elections import (
     is_known,
     is_measured,
 )
-from ..metric_rows import Comparison, Differences, judge
-from ..metrics import is_rate
-from ..result import Compared, PairwiseResult, Side
+from raftfast.comparisons.metric_rows import Comparison, Differences, judge
+from raftfast.comparisons.metrics import is_rate
+from raftfast.comparisons.result import Compared, PairwiseResult, Side
+from raftfast.errors import InputError
+from raftfast.readers.method import LATER_TIMES
+from raftfast.statistics.differences import ALPHA
+from raftfast.statistics.metric import full_metric
 from .election_differences import difference_between
 
 CUT_OFF = "if each election without a leader counts as"

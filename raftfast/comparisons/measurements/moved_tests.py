@@ -7,9 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ..._util.wording import counted
-from ...readers.benchmarks.formats import PYTEST
-from ..elections import Elections
+from raftfast._util.wording import counted
+from raftfast.comparisons.elections import Elections
+from raftfast.readers.benchmarks.formats import PYTEST
 
 _MOVES_NAMED = 3
 

@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from ... import callbacks
-from ..._util.error_messages import suggestion
-from ...scenarios import preset
-from ...scenarios.strategies.named_strategies import CODE_FILE, all_strategies
+from raftfast import callbacks
+from raftfast._util.error_messages import suggestion
+from raftfast.scenarios import preset
+from raftfast.scenarios.strategies.named_strategies import CODE_FILE, all_strategies
 
 _FORMULA = re.compile(r"(?!.*\.[a-z]+$).*(?:[*+(]|_ms\b(?!=))", re.S)
 

@@ -15,19 +15,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
-from ..._util.arguments import is_command
-from ..._util.toml import inline
-from ...errors import InputError
-from ...scenarios.faults import builtin
-from ...scenarios.keys.short_keys import full_key, short_name
-from ...scenarios.loading.layers import split_override
-from ...scenarios.preset import full_name, is_file, label as preset_label
-from ...scenarios.scenario import Scenario
-from ...scenarios.schema import FORMULA
-from ...scenarios.source import Source
-from ...scenarios.strategies.named_strategies import NAMED_FORMULA, is_rules_only
-from ...sweeps.specs.axes import Axis
-from ...sweeps.storage.database import is_database
+from raftfast._util.arguments import is_command
+from raftfast._util.toml import inline
+from raftfast.errors import InputError
+from raftfast.scenarios.faults import builtin
+from raftfast.scenarios.keys.short_keys import full_key, short_name
+from raftfast.scenarios.loading.layers import split_override
+from raftfast.scenarios.preset import full_name, is_file, label as preset_label
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import FORMULA
+from raftfast.scenarios.source import Source
+from raftfast.scenarios.strategies.named_strategies import NAMED_FORMULA, is_rules_only
+from raftfast.sweeps.specs.axes import Axis
+from raftfast.sweeps.storage.database import is_database
 from .strategies import is_strategy, strategies_to_run
 from .sweep_points import command_line_value, value_label
 
@@ -239,7 +239,7 @@ def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> 
 
 def _with_strategy(source: AnySource, strategy: Any) -> AnySource:
     """Set a strategy. A formula among the keys applies only to sides without other timeouts."""
-    from ...scenarios.strategies.strategy_code import load_strategy
+    from raftfast.scenarios.strategies.strategy_code import load_strategy
 
     if isinstance(strategy, int | float):
         strategy = str(strategy)  # A constant is a formula, too.

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from ...statistics.differences import ALPHA
-from ...statistics.metric import Metric
-from ..metric_rows import Comparison, Differences, judge
-from ..metrics import PAIRWISE_METRICS, unrestricted_name
-from ..result import Compared, PairwiseResult, by_metric
-from ..sides import Trials, TwoSides
+from raftfast.comparisons.metric_rows import Comparison, Differences, judge
+from raftfast.comparisons.metrics import PAIRWISE_METRICS, unrestricted_name
+from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
+from raftfast.comparisons.sides import Trials, TwoSides
+from raftfast.statistics.differences import ALPHA
+from raftfast.statistics.metric import Metric
 
 GROUPS_MAX = 12
 """The largest number of groups of sweep points that are shown individually with a winner."""

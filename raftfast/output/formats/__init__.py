@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ..._util import prints
-from ..._util.printable import without_commands
+from raftfast._util import prints
+from raftfast._util.printable import without_commands
 
 if TYPE_CHECKING:
-    from ..reports.document import Item, Report
+    from raftfast.output.reports.document import Item, Report
 
 _FILES = [name for name in os.listdir(__path__[0]) if name.endswith(".py")]
 _MODULES = sorted(name.removesuffix(".py") for name in _FILES if not name.startswith("_"))
@@ -54,6 +54,6 @@ def _is_for_github() -> bool:
 
 
 def say(items: Sequence[Item]) -> None:
-    from ..reports.document import Listing
+    from raftfast.output.reports.document import Listing
 
     write(Listing(lambda _: items), FORMATS[0])

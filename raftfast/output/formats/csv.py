@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..._util.csv_text import csv_text
+from raftfast._util.csv_text import csv_text
 
 if TYPE_CHECKING:
-    from ..reports.document import Report
+    from raftfast.output.reports.document import Report
 
 
 def text(report: Report) -> str:

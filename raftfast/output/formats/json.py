@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from ...readers.reading import readings
+from raftfast.readers.reading import readings
 
 if TYPE_CHECKING:
-    from ..reports.document import Report
+    from raftfast.output.reports.document import Report
 
 
 def text(report: Report) -> str:

@@ -6,8 +6,17 @@ import html
 import re
 from collections.abc import Sequence
 
-from ..._util.printable import in_line
-from ..reports.document import Breach, CodeText, Heading, Lines, OnPage, Report, Strong, Table
+from raftfast._util.printable import in_line
+from raftfast.output.reports.document import (
+    Breach,
+    CodeText,
+    Heading,
+    Lines,
+    OnPage,
+    Report,
+    Strong,
+    Table,
+)
 
 _DOT_IN_NAME = re.compile(r"\.(?=[A-Za-z])")
 _SMALL_NUMBER = re.compile(r"\b[\d.]+e-\d+")  # A browser would wrap it after the hyphen.

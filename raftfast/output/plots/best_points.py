@@ -10,15 +10,15 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.array_types import Floats
-from ..._util.wording import number, shorten
-from ...comparisons.metrics import is_rate
-from ...scenarios.keys.short_keys import short_name
-from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
-from ...sweeps.analysis.bins import is_logarithmic
-from ...sweeps.analysis.regions import Region
-from ...sweeps.analysis.selection import inapplicable_mask
-from ...sweeps.results import SweepResult
+from raftfast._util.array_types import Floats
+from raftfast._util.wording import number, shorten
+from raftfast.comparisons.metrics import is_rate
+from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.sweeps.analysis.best_points import BestPoints, Group, PointRow
+from raftfast.sweeps.analysis.bins import is_logarithmic
+from raftfast.sweeps.analysis.regions import Region
+from raftfast.sweeps.analysis.selection import inapplicable_mask
+from raftfast.sweeps.results import SweepResult
 from .style import (
     COLOURS,
     FAINT,

@@ -10,16 +10,16 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number, shorten, shorten_all
-from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import PAIRWISE_METRICS, is_rate
-from ...comparisons.result import Compared, PairwiseResult, by_metric
-from ...comparisons.simulations.sweep_points import averaged_rows
-from ...runs.long_run.expectation import FAILOVERS
-from ...runs.result import Result
-from ...scenarios.strategies.named_strategies import all_strategies
-from ...statistics.estimate import Estimate
-from ...statistics.metric import Metric
+from raftfast._util.wording import number, shorten, shorten_all
+from raftfast.comparisons.metric_rows import Comparison
+from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
+from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
+from raftfast.comparisons.simulations.sweep_points import averaged_rows
+from raftfast.runs.long_run.expectation import FAILOVERS
+from raftfast.runs.result import Result
+from raftfast.scenarios.strategies.named_strategies import all_strategies
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.metric import Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes
 from .many_sides import Row, draw_many_sides
 from .style import (

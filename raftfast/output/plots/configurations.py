@@ -10,13 +10,13 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.array_types import Floats
-from ..._util.wording import number
-from ...scenarios.keys.short_keys import short_name
-from ...statistics.metric import Metric
-from ...sweeps.analysis.decision.cells import NEEDLESS, is_time
-from ...sweeps.analysis.decision.limits import Limit
-from ...sweeps.analysis.recommendation import SweepRecommendation
+from raftfast._util.array_types import Floats
+from raftfast._util.wording import number
+from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
+from raftfast.sweeps.analysis.decision.limits import Limit
+from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .style import (
     COLOURS,
     FAINT,

@@ -9,12 +9,12 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number
-from ...runs.result import Result
-from ...statistics.censoring import limit_ms
-from ...statistics.estimate import Estimate
-from ...statistics.quantiles import Sample
-from ...statistics.summary import wilson
+from raftfast._util.wording import number
+from raftfast.runs.result import Result
+from raftfast.statistics.censoring import limit_ms
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.quantiles import Sample
+from raftfast.statistics.summary import wilson
 from .style import (
     FAINT,
     INK,

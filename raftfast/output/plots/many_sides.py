@@ -10,9 +10,9 @@ from textwrap import wrap
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number, shorten_all
-from ...statistics.estimate import Estimate
-from ...statistics.metric import Metric
+from raftfast._util.wording import number, shorten_all
+from raftfast.statistics.estimate import Estimate
+from raftfast.statistics.metric import Metric
 from .style import (
     FAINT,
     draw_interval,

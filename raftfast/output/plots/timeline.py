@@ -16,8 +16,8 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
-from ..._util.wording import counted
-from ...runs.traces.timeline import (
+from raftfast._util.wording import counted
+from raftfast.runs.traces.timeline import (
     STATE_HEADER,
     Arrow,
     Caption,
@@ -27,7 +27,7 @@ from ...runs.traces.timeline import (
     server_states,
     timeline,
 )
-from ...runs.traces.trace import Transcript
+from raftfast.runs.traces.trace import Transcript
 from .style import (
     COLOURS,
     FAINT,

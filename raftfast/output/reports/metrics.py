@@ -6,20 +6,20 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import compress
 
-from ..._util.wording import at_least, decimals, interval_text, joined, numbers
-from ...comparisons.metric_rows import NEVER_OBSERVED, Comparison
-from ...comparisons.metrics import (
+from raftfast._util.wording import at_least, decimals, interval_text, joined, numbers
+from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
+from raftfast.comparisons.metrics import (
     PAIRWISE_METRICS,
     is_rate,
     names as metric_names,
     unrestricted_name,
 )
-from ...comparisons.result import PairwiseResult, by_metric
-from ...comparisons.simulations.winner import side_costs
-from ...comparisons.verdicts import percent
-from ...runs.long_run.expectation import FAILOVERS
-from ...statistics.differences import ALPHA
-from ...statistics.metric import RATE, Metric
+from raftfast.comparisons.result import PairwiseResult, by_metric
+from raftfast.comparisons.simulations.winner import side_costs
+from raftfast.comparisons.verdicts import percent
+from raftfast.runs.long_run.expectation import FAILOVERS
+from raftfast.statistics.differences import ALPHA
+from raftfast.statistics.metric import RATE, Metric
 from .document import CodeText, Strong, Table
 
 _LEADING_MAX = 3

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..._util.units import DAY_MS, MONTH_DAYS
-from ..._util.wording import plural, time
-from ...scenarios.keys.notation import as_typed
+from raftfast._util.units import DAY_MS, MONTH_DAYS
+from raftfast._util.wording import plural, time
+from raftfast.scenarios.keys.notation import as_typed
 
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""

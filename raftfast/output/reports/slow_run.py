@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..._util.wording import duration
-from ...runs.shortcut_obstacles import Obstacle
-from ...runs.slow_causes import Diagnosis
+from raftfast._util.wording import duration
+from raftfast.runs.shortcut_obstacles import Obstacle
+from raftfast.runs.slow_causes import Diagnosis
 
 _REASONS_MAX = 3
 _SHORT_S = 10.0

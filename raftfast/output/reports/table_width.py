@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ..._util.printable import in_line
+from raftfast._util.printable import in_line
 from .document import CodeText, Table, TwoLines
 
 PROSE_MIN = 15

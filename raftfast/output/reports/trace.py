@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
 from typing import Any
 
-from ...runs.traces.events import TraceEvent
-from ...runs.traces.timeline import timeline
-from ...runs.traces.trace import Transcript
+from raftfast.runs.traces.events import TraceEvent
+from raftfast.runs.traces.timeline import timeline
+from raftfast.runs.traces.trace import Transcript
 from .document import Document, Figure, Lines, Report, Strong, Table
 
 _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
@@ -52,7 +52,7 @@ class TraceReport(Report):
         return names, [list(map(_cell, astuple(event))) for event in self.transcript.events]
 
     def figure(self) -> Figure:
-        from ..plots.timeline import draw_timeline
+        from raftfast.output.plots.timeline import draw_timeline
 
         return draw_timeline(self.transcript)
 

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from ..text_files import TextFile
+from raftfast.readers.text_files import TextFile
 from .tool_output import Benchmark, Output
 
 # A result is a name, a count, and pairs of a value and a unit. If the benchmark prints, its output

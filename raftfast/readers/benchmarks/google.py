@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..._util.wording import counted
+from raftfast._util.wording import counted
 from .tool_output import STATISTICS, Benchmark, Output, Records, nested_value
 
 _USUAL_AGGREGATES = ("mean", "median", "stddev", "cv")

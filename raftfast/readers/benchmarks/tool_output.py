@@ -8,10 +8,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ..._util.units import TIMES_MS
-from ..run_summary import ROUNDS_MAX
-from ..tables.cells import is_rate, unit_words
-from ..text_files import TextFile
+from raftfast._util.units import TIMES_MS
+from raftfast.readers.run_summary import ROUNDS_MAX
+from raftfast.readers.tables.cells import is_rate, unit_words
+from raftfast.readers.text_files import TextFile
 
 Records = Sequence[Mapping[str, Any]]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..._util.command_lines import quoted
-from ..._util.units import TIMES_MS
-from ..._util.wording import joined
-from ..method import Method
-from ..tables.cells import HEADING, Unit, has_unit, may_be_time
-from ..tables.text_tables import TextTable
+from raftfast._util.command_lines import quoted
+from raftfast._util.units import TIMES_MS
+from raftfast._util.wording import joined
+from raftfast.readers.method import Method
+from raftfast.readers.tables.cells import HEADING, Unit, has_unit, may_be_time
+from raftfast.readers.tables.text_tables import TextTable
 from .headings import ChosenColumn, Wanted, is_named_by_user
 
 BASELINE = "the baseline"

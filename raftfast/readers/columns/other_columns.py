@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from itertools import pairwise, permutations
 from statistics import fmean, pstdev
 
-from ..._util.error_messages import show
-from ..._util.units import TIMES_MS
-from ..tables.cells import (
+from raftfast._util.error_messages import show
+from raftfast._util.units import TIMES_MS
+from raftfast.readers.tables.cells import (
     EMPTY,
     STATISTIC,
     STATISTIC_OR_NAME,
@@ -19,7 +19,7 @@ from ..tables.cells import (
     split_words,
     unit_words,
 )
-from ..tables.text_tables import COUNTER, Row, TextTable, counts_up
+from raftfast.readers.tables.text_tables import COUNTER, Row, TextTable, counts_up
 from .outcomes import as_option
 
 _COUNTS = {"count", "counts", "frequency", "freq", "weight", "occurrences", "anzahl"}

@@ -7,11 +7,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median
 
-from ..._util.command_lines import quoted
-from ..._util.error_messages import Origin, listed, show
-from ..._util.wording import counted
-from ..tables.cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, parse_bool, split_words
-from ..tables.text_tables import Row, TextTable
+from raftfast._util.command_lines import quoted
+from raftfast._util.error_messages import Origin, listed, show
+from raftfast._util.wording import counted
+from raftfast.readers.tables.cells import (
+    EMPTY,
+    FAILURE,
+    NEVER,
+    is_number,
+    numbers_in,
+    parse_bool,
+    split_words,
+)
+from raftfast.readers.tables.text_tables import Row, TextTable
 
 NONE = "none"
 """The value of --failed-if that makes every row with a time a successful election."""

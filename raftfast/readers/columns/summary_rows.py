@@ -10,10 +10,17 @@ from functools import cached_property
 from itertools import pairwise
 from statistics import median, pstdev, stdev
 
-from ..._util.error_messages import show
-from ..._util.wording import counted
-from ..tables.cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number, numbers_in, unit_words
-from ..tables.text_tables import Row, TextTable, counts_up
+from raftfast._util.error_messages import show
+from raftfast._util.wording import counted
+from raftfast.readers.tables.cells import (
+    NEVER,
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    is_number,
+    numbers_in,
+    unit_words,
+)
+from raftfast.readers.tables.text_tables import Row, TextTable, counts_up
 from .headings import ChosenColumn, Wanted
 
 _SUMMARY_MAX = 30

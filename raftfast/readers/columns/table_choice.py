@@ -7,14 +7,14 @@ import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ..._util.arguments import add_argument_hint
-from ..._util.command_lines import quoted
-from ..._util.error_messages import listed
-from ...errors import InputError, Notice
-from ..recognition import read_each_table
-from ..tables.cells import is_definite_rate, may_be_time
-from ..tables.json_tables import LIST, joined_lists
-from ..tables.text_tables import Row, TextTable
+from raftfast._util.arguments import add_argument_hint
+from raftfast._util.command_lines import quoted
+from raftfast._util.error_messages import listed
+from raftfast.errors import InputError, Notice
+from raftfast.readers.recognition import read_each_table
+from raftfast.readers.tables.cells import is_definite_rate, may_be_time
+from raftfast.readers.tables.json_tables import LIST, joined_lists
+from raftfast.readers.tables.text_tables import Row, TextTable
 from .headings import (
     ELECTIONS,
     ChosenColumn,

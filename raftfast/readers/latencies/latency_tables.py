@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from itertools import combinations, permutations
 from pathlib import PurePath
 
-from ..._util.error_messages import Origin, listed, show
-from ..._util.wording import counted, joined
-from ..columns.other_columns import cells_with_units
-from ..columns.outcomes import Outcomes
-from ..reading import Reading, announce
-from ..recognition import read_each_table, tables_in
-from ..tables.cells import (
+from raftfast._util.error_messages import Origin, listed, show
+from raftfast._util.wording import counted, joined
+from raftfast.readers.columns.other_columns import cells_with_units
+from raftfast.readers.columns.outcomes import Outcomes
+from raftfast.readers.reading import Reading, announce
+from raftfast.readers.recognition import read_each_table, tables_in
+from raftfast.readers.tables.cells import (
     EMPTY,
     ONE_WAY,
     ROUND_TRIP,
@@ -27,8 +27,8 @@ from ..tables.cells import (
     rough_times_ms,
     unit_words,
 )
-from ..tables.text_tables import Row, TextTable, counts_up
-from ..text_files import CELLS_MAX
+from raftfast.readers.tables.text_tables import Row, TextTable, counts_up
+from raftfast.readers.text_files import CELLS_MAX
 from .matrix import Latencies, normalise_name
 
 _WITHIN_MS = 0.5

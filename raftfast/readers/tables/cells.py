@@ -7,11 +7,11 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from ..._util import units
-from ..._util.error_messages import show
-from ..._util.units import MS_MAX, TIMES_MS
-from ..._util.wording import joined
-from ..text_files import TextFile
+from raftfast._util import units
+from raftfast._util.error_messages import show
+from raftfast._util.units import MS_MAX, TIMES_MS
+from raftfast._util.wording import joined
+from raftfast.readers.text_files import TextFile
 
 EMPTY = {"", "nan", "n/a", "#n/a", "na", "null", "none", "nil", *"-\u2013\u2014x*/\\."}
 """The lower-case strings that mark a cell as having no value."""

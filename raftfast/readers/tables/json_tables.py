@@ -10,8 +10,8 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any
 
-from ..._util.units import readings
-from ..text_files import TextFile
+from raftfast._util.units import readings
+from raftfast.readers.text_files import TextFile
 from .cells import NEVER, is_unit
 from .text_tables import Row, TextTable, clean_cell
 

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from ..._util.arguments import add_argument_hint
-from ...errors import Notice
-from ..text_files import TextFile
+from raftfast._util.arguments import add_argument_hint
+from raftfast.errors import Notice
+from raftfast.readers.text_files import TextFile
 from .cells import NEVER, is_number, is_unit
 
 _SEPARATORS = "|;\t,"

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from xml.parsers import expat
 
-from ..text_files import MIB_MAX, TextFile
+from raftfast.readers.text_files import MIB_MAX, TextFile
 from .cells import is_unit
 
 Marks = dict[str, dict[tuple[int, int], str]]

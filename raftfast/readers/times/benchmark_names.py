@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol, TypeVar
 
-from ..method import Method
+from raftfast.readers.method import Method
 
 
 class Measured(Protocol):

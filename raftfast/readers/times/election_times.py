@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ..method import Method
+from raftfast.readers.method import Method
 
 
 class ElectionTimes(NamedTuple):

@@ -9,12 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 
-from ..._util.arguments import add_argument_hint
-from ..._util.error_messages import listed
-from ..._util.wording import joined, plural
-from ...errors import Notice
-from ..columns.outcomes import as_option, column_named
-from ..samples import Samples
+from raftfast._util.arguments import add_argument_hint
+from raftfast._util.error_messages import listed
+from raftfast._util.wording import joined, plural
+from raftfast.errors import Notice
+from raftfast.readers.columns.outcomes import as_option, column_named
+from raftfast.readers.samples import Samples
 from .kruskal_wallis import excess_over_chance
 
 POOLED = "none"

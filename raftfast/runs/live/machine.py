@@ -14,11 +14,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ..._util.limits import NODES_MAX, SEED_MAX, ns
-from ...core import constants
-from ...core.config import StrategyConfig, VotingConfig
-from ...engine import load
-from ...scenarios.values.timer_policies import SIMPLE_POLICIES, policy, ranges
+from raftfast._util.limits import NODES_MAX, SEED_MAX, ns
+from raftfast.core import constants
+from raftfast.core.config import StrategyConfig, VotingConfig
+from raftfast.engine import load
+from raftfast.scenarios.values.timer_policies import SIMPLE_POLICIES, policy, ranges
 from .messages import (
     FORMATS,
     AppendRequest,

@@ -6,9 +6,9 @@ import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from ..._util.units import MS_MAX
-from ...core import constants
-from ...core.primitives.functions import kind_of, make_packet, payload_of, sender_of
+from raftfast._util.units import MS_MAX
+from raftfast.core import constants
+from raftfast.core.primitives.functions import kind_of, make_packet, payload_of, sender_of
 
 COUNT_MAX = constants.TRANSFER_FLAG - 1
 """The largest term and log length. The engine packs each into 64 bits along with server ids."""

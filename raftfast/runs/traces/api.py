@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Literal
 
-from ..._util.arguments import naming_arguments
-from ..._util.error_messages import Origin
-from ..._util.type_aliases import FilePath
-from ...scenarios.diagnostics.unused_keys import warn_of_unused_keys
-from ...scenarios.scenario import Scenario
-from ..api import run
-from ..result import Result
+from raftfast._util.arguments import naming_arguments
+from raftfast._util.error_messages import Origin
+from raftfast._util.type_aliases import FilePath
+from raftfast.runs.api import run
+from raftfast.runs.result import Result
+from raftfast.scenarios.diagnostics.unused_keys import warn_of_unused_keys
+from raftfast.scenarios.scenario import Scenario
 from .trace import Transcript, trace as replay
 
 

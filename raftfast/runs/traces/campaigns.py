@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ...scenarios.scenario import Scenario
-from ...scenarios.schema import Protocol
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import Protocol
 from .events import TraceEvent
 
 _ON_THE_WAY = ("sent", "lost", "down")

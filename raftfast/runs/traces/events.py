@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..._util.limits import NS_PER_MS
-from ...core import constants
+from raftfast._util.limits import NS_PER_MS
+from raftfast.core import constants
 
 if TYPE_CHECKING:
-    from ..rule_caller import RuleCaller
+    from raftfast.runs.rule_caller import RuleCaller
 
 _ROLES = {
     constants.ROLE_FOLLOWER: "follower",

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
 
-from ..._util.wording import counted, joined
-from ...scenarios.scenario import Scenario
+from raftfast._util.wording import counted, joined
+from raftfast.scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
 from .events import Sides, TraceEvent, link_fault_text, servers_text
 

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..preset import is_before
-from ..scenario import Scenario
-from ..simulated import Simulated
-from ..strategies.named_strategies import underlying_strategy
-from ..systems.round_trips import round_trip_ms
+from raftfast.scenarios.preset import is_before
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.simulated import Simulated
+from raftfast.scenarios.strategies.named_strategies import underlying_strategy
+from raftfast.scenarios.systems.round_trips import round_trip_ms
 from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
 
 _OUTAGE_METRICS = (

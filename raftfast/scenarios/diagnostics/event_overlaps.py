@@ -13,12 +13,12 @@ from collections.abc import Sequence
 from functools import lru_cache
 from itertools import combinations
 
-from ..._util.limits import ns
-from ..faults.fault_events import RANDOM_SIDES, group_numbers
-from ..schema import Event
-from ..simulated import Simulated
-from ..systems.caveats import timely_events
-from ..values.distributions import fraction_above, median_ms
+from raftfast._util.limits import ns
+from raftfast.scenarios.faults.fault_events import RANDOM_SIDES, group_numbers
+from raftfast.scenarios.schema import Event
+from raftfast.scenarios.simulated import Simulated
+from raftfast.scenarios.systems.caveats import timely_events
+from raftfast.scenarios.values.distributions import fraction_above, median_ms
 
 _CUTS = ("isolate", "partition", "block")
 _RELEASED_BY = {"crash": ("restart",), "pause": ("resume", "crash")}

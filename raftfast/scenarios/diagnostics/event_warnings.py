@@ -6,11 +6,11 @@ import itertools
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ..faults.fault_events import RANDOM_SIDES, group_numbers
-from ..schema import EVENTS, Event
-from ..simulated import Simulated
-from ..systems.caveats import begins_too_late, late_events
-from ..values.distributions import fraction_above
+from raftfast.scenarios.faults.fault_events import RANDOM_SIDES, group_numbers
+from raftfast.scenarios.schema import EVENTS, Event
+from raftfast.scenarios.simulated import Simulated
+from raftfast.scenarios.systems.caveats import begins_too_late, late_events
+from raftfast.scenarios.values.distributions import fraction_above
 
 _OVERLAP_PROBABILITY_MIN = 0.5
 """Partitions that overlap with a lower probability do so by chance, and get no warning."""

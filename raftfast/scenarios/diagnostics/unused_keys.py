@@ -5,11 +5,11 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterable, Mapping
 
-from ..._util.wording import joined
-from ...errors import InputError, Notice
-from ..loading.keywords import KEYWORDS
-from ..scenario import Scenario
-from ..strategies.named_strategies import is_parameter
+from raftfast._util.wording import joined
+from raftfast.errors import InputError, Notice
+from raftfast.scenarios.loading.keywords import KEYWORDS
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.strategies.named_strategies import is_parameter
 
 _NAMED_MAX = 3
 

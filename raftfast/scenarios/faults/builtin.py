@@ -12,14 +12,16 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..._util.arguments import is_command
-from ..._util.error_messages import Origin, suggestions
-from ..._util.units import DAY_MS, MS_MAX
-from ..._util.wording import joined
+from raftfast._util.arguments import is_command
+from raftfast._util.error_messages import Origin, suggestions
+from raftfast._util.units import DAY_MS, MS_MAX
+from raftfast._util.wording import joined
 from . import sites
 
 if TYPE_CHECKING:
-    from ..schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
+    from raftfast.scenarios.schema import (
+        Cluster,  # `raftfast --help` imports this module, and must start quickly.
+    )
 
 Tables = Mapping[str, Any]
 CLUSTER_KEYS = tuple(
@@ -108,7 +110,7 @@ def infer_unit_ms(name: str, values: Tables, default_ms: float) -> float:
     Releases before 0.6.0 did not store the unit. The result is `default_ms` if the values agree
     with it, or if they describe another fault.
     """
-    from ..schema import Cluster, check_value
+    from raftfast.scenarios.schema import Cluster, check_value
 
     stored = dict(_leaves(values))
     cluster = Cluster(nodes=check_value("cluster.nodes", values.get("cluster.nodes")))

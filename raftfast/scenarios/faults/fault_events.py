@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ..._util.error_messages import show
-from ..._util.limits import ns
-from ...core import constants
-from ..schema import EVENTS, Cluster, Event, directed_links
-from ..values.distributions import Distribution
-from ..values.user_values import Given
+from raftfast._util.error_messages import show
+from raftfast._util.limits import ns
+from raftfast.core import constants
+from raftfast.scenarios.schema import EVENTS, Cluster, Event, directed_links
+from raftfast.scenarios.values.distributions import Distribution
+from raftfast.scenarios.values.user_values import Given
 
 _TARGETS = {
     "leader": constants.CURRENT_LEADER,

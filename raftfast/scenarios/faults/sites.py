@@ -6,7 +6,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ..schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
+    from raftfast.scenarios.schema import (
+        Cluster,  # `raftfast --help` imports this module, and must start quickly.
+    )
 
 SITE_LOSS = "site-loss"
 PLACES = "network.places"

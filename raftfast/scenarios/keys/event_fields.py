@@ -11,12 +11,12 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from ..._util.error_messages import show, unknown_key
-from ..._util.wording import counted, joined
-from ...errors import InputError
-from ..schema import EVENTS, KEYS, RECORD_KEYS
-from ..values.user_values import Given
-from ..values.value_types import Key
+from raftfast._util.error_messages import show, unknown_key
+from raftfast._util.wording import counted, joined
+from raftfast.errors import InputError
+from raftfast.scenarios.schema import EVENTS, KEYS, RECORD_KEYS
+from raftfast.scenarios.values.user_values import Given
+from raftfast.scenarios.values.value_types import Key
 
 FIELDS = RECORD_KEYS[EVENTS]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from ..._util.error_messages import Origin
-from ..values.user_values import Given
+from raftfast._util.error_messages import Origin
+from raftfast.scenarios.values.user_values import Given
 from . import range_parts
 from .short_keys import full_key
 

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 
-from ..._util.error_messages import Origin, show
-from ..._util.toml import inline
-from ..._util.units import (
+from raftfast._util.error_messages import Origin, show
+from raftfast._util.toml import inline
+from raftfast._util.units import (
     COUNTS,
     FRACTION_UNITS,
     TIMES_MS,
@@ -21,12 +21,12 @@ from ..._util.units import (
     split_rate,
     with_common_unit,
 )
-from ..._util.wording import round_as_typed
-from ...errors import InputError
-from ..schema import KEYS, RECORD_KEYS, RECORDS
-from ..strategies.named_strategies import is_parameter
-from ..values.distributions import FILE_KEYS, Distribution
-from ..values.value_types import Key, Range, convert, field_key, integer
+from raftfast._util.wording import round_as_typed
+from raftfast.errors import InputError
+from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS
+from raftfast.scenarios.strategies.named_strategies import is_parameter
+from raftfast.scenarios.values.distributions import FILE_KEYS, Distribution
+from raftfast.scenarios.values.value_types import Key, Range, convert, field_key, integer
 from .event_fields import key_shape
 from .range_parts import PART_KEYS
 from .short_keys import full_key

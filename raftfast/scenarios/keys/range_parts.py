@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ..._util.error_messages import Origin
-from ..._util.units import MS_MAX
-from ..._util.wording import joined
-from ..schema import KEYS, Timeouts, check_value
-from ..values.user_values import Given
+from raftfast._util.error_messages import Origin
+from raftfast._util.units import MS_MAX
+from raftfast._util.wording import joined
+from raftfast.scenarios.schema import KEYS, Timeouts, check_value
+from raftfast.scenarios.values.user_values import Given
 
 PARTS = ("low", "high", "width", "ratio")
 

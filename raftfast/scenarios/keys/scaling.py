@@ -6,9 +6,9 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from ..._util.units import MS_MAX
-from ..schema import Protocol, Server, Timeouts
-from ..values.value_types import NANOSECOND_MS
+from raftfast._util.units import MS_MAX
+from raftfast.scenarios.schema import Protocol, Server, Timeouts
+from raftfast.scenarios.values.value_types import NANOSECOND_MS
 
 _Table = TypeVar("_Table", Timeouts, Server, Protocol)
 _RANGES = ("election_ms", "candidate_ms")

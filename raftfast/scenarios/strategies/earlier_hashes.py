@@ -12,8 +12,8 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-from ... import callbacks
-from ...rules import Rules
+from raftfast import callbacks
+from raftfast.rules import Rules
 from .code_contents import module_source, text_hash
 
 

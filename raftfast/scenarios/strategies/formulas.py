@@ -16,11 +16,11 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ..._util.error_messages import show, suggestion
-from ..._util.wording import joined
-from ...core import constants
-from ...core.config import FormulaConfig
-from ...errors import InputError
+from raftfast._util.error_messages import show, suggestion
+from raftfast._util.wording import joined
+from raftfast.core import constants
+from raftfast.core.config import FormulaConfig
+from raftfast.errors import InputError
 
 INPUTS = tuple(
     name.removeprefix("INPUT_").lower() for name in vars(constants) if name.startswith("INPUT_")

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from functools import lru_cache
 from types import CodeType
 
-from ... import callbacks
-from ..._util.error_messages import show
-from ..._util.wording import joined
-from ...errors import InputError, Notice
-from ...rules import METHODS, ROLES, Rules
+from raftfast import callbacks
+from raftfast._util.error_messages import show
+from raftfast._util.wording import joined
+from raftfast.errors import InputError, Notice
+from raftfast.rules import METHODS, ROLES, Rules
 from .code_contents import Contents, walk_code
 
 _CALLED = (*METHODS, "timeout_ms")

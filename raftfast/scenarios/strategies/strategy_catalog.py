@@ -6,10 +6,10 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ..._util.error_messages import Origin, hint
-from ..._util.toml import file_text, inline
-from ..preset import packaged_toml
-from ..schema import toml_sections
+from raftfast._util.error_messages import Origin, hint
+from raftfast._util.toml import file_text, inline
+from raftfast.scenarios.preset import packaged_toml
+from raftfast.scenarios.schema import toml_sections
 from .named_strategies import NamedStrategy, all_strategies
 
 _LONG = re.compile(r"\b\d{5,}\b")

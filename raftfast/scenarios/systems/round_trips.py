@@ -11,11 +11,11 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import NamedTuple
 
-from ..._util.wording import time
-from .. import preset as presets
-from ..keys.scaling import scaled
-from ..simulated import Simulated, shortest_timeout_ms
-from ..values.distributions import Distribution, median_ms
+from raftfast._util.wording import time
+from raftfast.scenarios import preset as presets
+from raftfast.scenarios.keys.scaling import scaled
+from raftfast.scenarios.simulated import Simulated, shortest_timeout_ms
+from raftfast.scenarios.values.distributions import Distribution, median_ms
 from .settings import Setting
 
 

@@ -9,13 +9,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ..._util.error_messages import Origin
-from ..._util.units import MS_MAX
-from ...errors import InputError
-from ..keys.notation import CANNOT_FOLLOW
-from ..schema import Protocol, Timeouts, check_value
-from ..values.user_values import SETTINGS, Given, Layer
-from ..values.value_types import rounded
+from raftfast._util.error_messages import Origin
+from raftfast._util.units import MS_MAX
+from raftfast.errors import InputError
+from raftfast.scenarios.keys.notation import CANNOT_FOLLOW
+from raftfast.scenarios.schema import Protocol, Timeouts, check_value
+from raftfast.scenarios.values.user_values import SETTINGS, Given, Layer
+from raftfast.scenarios.values.value_types import rounded
 from .settings import (
     ELECTION,
     EXPECTED,

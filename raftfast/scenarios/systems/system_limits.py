@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from .. import preset as presets
+from raftfast.scenarios import preset as presets
 
 Bound = float | dict[str, float]
 _TIMERS = {

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
-from ...core import constants
-from ...core.config import TimersConfig
+from raftfast.core import constants
+from raftfast.core.config import TimersConfig
 
 # Bit masks of the events in `core.constants`. If several events happen at once, a redraw takes
 # precedence over a restart. An event that a policy does not list leaves the timer running.

@@ -11,10 +11,10 @@ from typing import Annotated, Any, Literal, get_args, get_origin
 import msgspec
 from msgspec import Meta, Struct
 
-from ..._util.error_messages import Origin, show
-from ..._util.limits import NODES_MAX, SEED_MAX
-from ..._util.units import MS_MAX
-from ..._util.wording import joined
+from raftfast._util.error_messages import Origin, show
+from raftfast._util.limits import NODES_MAX, SEED_MAX
+from raftfast._util.units import MS_MAX
+from raftfast._util.wording import joined
 from .distributions import Distribution
 
 DURATION_MS_MAX = 3.2e11

@@ -11,14 +11,18 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from ..keys import heartbeat_share, range_parts
-from ..loading.layers import merge_layers
-from ..loading.resolve import names_file, parse_value
-from ..scenario import Scenario
-from ..schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, check_value
-from ..strategies.named_strategies import NamedStrategy, all_strategies, underlying_strategy
-from ..systems import settings
-from ..values.user_values import Given, Layer
+from raftfast.scenarios.keys import heartbeat_share, range_parts
+from raftfast.scenarios.loading.layers import merge_layers
+from raftfast.scenarios.loading.resolve import names_file, parse_value
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, check_value
+from raftfast.scenarios.strategies.named_strategies import (
+    NamedStrategy,
+    all_strategies,
+    underlying_strategy,
+)
+from raftfast.scenarios.systems import settings
+from raftfast.scenarios.values.user_values import Given, Layer
 
 _ELECTION = "timeouts.election_ms"
 _INDEPENDENT = {

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from ..description import stated_unit
-from ..faults import builtin
-from ..scenario import Scenario
-from ..schema import TIME_UNIT
+from raftfast.scenarios.description import stated_unit
+from raftfast.scenarios.faults import builtin
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import TIME_UNIT
 
 DURATION = "stop.duration_ms"
 

@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..._util.array_types import Floats, Ints
-from ...core import constants
-from ..summary import Ordered
+from raftfast._util.array_types import Floats, Ints
+from raftfast.core import constants
+from raftfast.statistics.summary import Ordered
 
 
 class LargeValues(NamedTuple):

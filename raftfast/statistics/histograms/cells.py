@@ -7,8 +7,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import engine as engines
-from ..._util.array_types import Bools, Ints
+from raftfast import engine as engines
+from raftfast._util.array_types import Bools, Ints
 
 _INDEX_BITS = 16
 

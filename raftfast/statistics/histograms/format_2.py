@@ -20,8 +20,8 @@ import zlib
 
 import numpy as np
 
-from ..._util.array_types import Ints
-from ...core import constants
+from raftfast._util.array_types import Ints
+from raftfast.core import constants
 from .bins import LargeValues, series_starts
 from .histograms import Histograms
 from .packing import TRIALS_MAX, HistogramFields, inflate, pack_samples

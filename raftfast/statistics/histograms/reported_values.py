@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.array_types import Ints
-from ...core.constants import EXACT_END
-from ..columns import COLUMNS, Columns, smallest
-from ..intervals import PERCENTILES
+from raftfast._util.array_types import Ints
+from raftfast.core.constants import EXACT_END
+from raftfast.statistics.columns import COLUMNS, Columns, smallest
+from raftfast.statistics.intervals import PERCENTILES
 from .cells import Cells
 
 BARS = 8

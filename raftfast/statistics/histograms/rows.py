@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .. import intervals, summary
-from ..uncensored import ENDS
+from raftfast.statistics import intervals, summary
+from raftfast.statistics.uncensored import ENDS
 
 METRICS = summary.METRICS
 

@@ -10,16 +10,16 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.arguments import caller_origin
-from ..._util.error_messages import Origin, hint, reject_arguments
-from ...runs.inapplicable_metrics import warn_of_inapplicable_metrics
-from ...scenarios.keys.range_parts import PART_KEYS
-from ...scenarios.keys.short_keys import resolve_key
-from ...statistics.intervals import trials_for
-from ...statistics.metric import Metric, full_metric
-from ..columns import SweepColumns
-from ..filters import Condition
-from ..storage.point_table import DERIVED, NAME
+from raftfast._util.arguments import caller_origin
+from raftfast._util.error_messages import Origin, hint, reject_arguments
+from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
+from raftfast.scenarios.keys.range_parts import PART_KEYS
+from raftfast.scenarios.keys.short_keys import resolve_key
+from raftfast.statistics.intervals import trials_for
+from raftfast.statistics.metric import Metric, full_metric
+from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.filters import Condition
+from raftfast.sweeps.storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.array_types import Floats
-from ..filters import order
-from ..specs.axes import are_numbers, comparable, round_to_12_digits
+from raftfast._util.array_types import Floats
+from raftfast.sweeps.filters import order
+from raftfast.sweeps.specs.axes import are_numbers, comparable, round_to_12_digits
 
 _DISTINCT_MAX = 20
 _LOG_RATIO = 5

@@ -9,13 +9,13 @@ from itertools import compress
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.array_types import Bools, Floats
-from ...errors import InputError
-from ...runs.inapplicable_metrics import inapplicability
-from ...statistics.metric import Metric
-from ..columns import SweepColumns
-from ..specs.axes import BASE_KEYS
-from ..specs.grid import Grid
+from raftfast._util.array_types import Bools, Floats
+from raftfast.errors import InputError
+from raftfast.runs.inapplicable_metrics import inapplicability
+from raftfast.statistics.metric import Metric
+from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.specs.axes import BASE_KEYS
+from raftfast.sweeps.specs.grid import Grid
 
 MISSING = -1
 """The placeholder point number for a point with no result."""

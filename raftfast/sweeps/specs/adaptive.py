@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from ..._util.error_messages import Origin
-from ...runs.inapplicable_metrics import inapplicability
-from ...scenarios.schema import check_value
-from ...scenarios.simulated import Simulated
-from ...statistics.metric import single_metric
+from raftfast._util.error_messages import Origin
+from raftfast.runs.inapplicable_metrics import inapplicability
+from raftfast.scenarios.schema import check_value
+from raftfast.scenarios.simulated import Simulated
+from raftfast.statistics.metric import single_metric
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -89,8 +89,8 @@ class Adaptive:
 
 
 def metrics() -> list[str]:
-    from ...statistics.histograms.rows import METRICS, RATES
-    from ...statistics.uncensored import WITH_INTERVAL
+    from raftfast.statistics.histograms.rows import METRICS, RATES
+    from raftfast.statistics.uncensored import WITH_INTERVAL
 
     named = [f"{metric}.{statistic}" for metric in METRICS for statistic in WITH_INTERVAL]
     return named + [f"rate.{name}" for name in RATES]

@@ -11,15 +11,15 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from ..._util.error_messages import mismatch
-from ..._util.units import MS_MAX
-from ...errors import InputError
-from ...readers.latencies.matrix import Latencies
-from ...scenarios.keys.event_fields import key_shape
-from ...scenarios.loading.layers import from_keys
-from ...scenarios.loading.resolve import ParsedFiles, names_file, parse_value
-from ...scenarios.values.distributions import Distribution, is_valid
-from ...scenarios.values.user_values import Layer
+from raftfast._util.error_messages import mismatch
+from raftfast._util.units import MS_MAX
+from raftfast.errors import InputError
+from raftfast.readers.latencies.matrix import Latencies
+from raftfast.scenarios.keys.event_fields import key_shape
+from raftfast.scenarios.loading.layers import from_keys
+from raftfast.scenarios.loading.resolve import ParsedFiles, names_file, parse_value
+from raftfast.scenarios.values.distributions import Distribution, is_valid
+from raftfast.scenarios.values.user_values import Layer
 from .axes import BASE_KEYS, canonical
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import warnings
 
-from ...errors import Notice
-from ...scenarios.description import find_preset
-from ...scenarios.diagnostics.corrections import LATEST, behaviour_corrections
-from ...scenarios.preset import is_before, packaged_toml
+from raftfast.errors import Notice
+from raftfast.scenarios.description import find_preset
+from raftfast.scenarios.diagnostics.corrections import LATEST, behaviour_corrections
+from raftfast.scenarios.preset import is_before, packaged_toml
 from .spec import Spec
 
 _TABLES = ("cluster", "protocol", "scenario", "stop")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
-from ...errors import InputError
-from ...scenarios.description import stated_unit
-from ...scenarios.faults import builtin
-from ...scenarios.schema import TIME_UNIT
+from raftfast.errors import InputError
+from raftfast.scenarios.description import stated_unit
+from raftfast.scenarios.faults import builtin
+from raftfast.scenarios.schema import TIME_UNIT
 from .grid import Grid
 from .parser import SpecParts
 from .point_scenarios import PointScenarios

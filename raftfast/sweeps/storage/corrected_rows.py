@@ -12,13 +12,13 @@ from typing import Any
 
 import numpy as np
 
-from ..._util.array_types import Floats
-from ...statistics.censoring import OPEN_RATES
-from ...statistics.histograms.histograms import to_block
-from ...statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistics
-from ...statistics.rates import bounds_behind
-from ..point_rows import block_rows
-from ..specs.spec import Spec
+from raftfast._util.array_types import Floats
+from raftfast.statistics.censoring import OPEN_RATES
+from raftfast.statistics.histograms.histograms import to_block
+from raftfast.statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistics
+from raftfast.statistics.rates import bounds_behind
+from raftfast.sweeps.point_rows import block_rows
+from raftfast.sweeps.specs.spec import Spec
 from .store import RowBlock, Store
 
 _MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}

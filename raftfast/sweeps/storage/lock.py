@@ -7,7 +7,7 @@ import sys
 import time
 from contextlib import suppress
 
-from ...errors import InputError, RunError
+from raftfast.errors import InputError, RunError
 
 # How long to wait for the lock. When a sweep ends, its workers may hold the lock a little longer.
 _TIMEOUT_S = 3.0

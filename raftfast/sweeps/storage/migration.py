@@ -14,10 +14,10 @@ from math import nan
 from typing import Any
 from zlib import crc32
 
-from ...statistics.histograms import rows
-from ...statistics.histograms.format_2 import samples_to_format_3, to_format_3
-from ...statistics.histograms.rows import COUNTS
-from ..part import Part
+from raftfast.statistics.histograms import rows
+from raftfast.statistics.histograms.format_2 import samples_to_format_3, to_format_3
+from raftfast.statistics.histograms.rows import COUNTS
+from raftfast.sweeps.part import Part
 from .sql_schema import (
     FORMAT,
     as_stored,

@@ -11,9 +11,9 @@ from zlib import crc32
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from ...statistics.columns import COLUMNS
-from ...statistics.histograms import rows
-from ..part import Part
+from raftfast.statistics.columns import COLUMNS
+from raftfast.statistics.histograms import rows
+from raftfast.sweeps.part import Part
 
 APPLICATION = 0x52414654
 """The SQLite application_id of a results file: "RAFT" in ASCII."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from matplotlib.dates import ConciseDateFormatter
 from matplotlib.figure import Figure
 
-from ..._util.units import DAY_S
-from ...output.plots.style import (
+from raftfast._util.units import DAY_S
+from raftfast.output.plots.style import (
     COLOURS,
     FAINT,
     new_figure,
@@ -15,10 +15,10 @@ from ...output.plots.style import (
     style,
     with_unit,
 )
-from ...output.plots.tooltips import explain
-from ...output.plots.trade_off import RATE_MIN, RATE_MIN_NOTE, readout
-from ..clusters.cluster_data import ClusterData
-from ..recommendation import Option, Recommendation
+from raftfast.output.plots.tooltips import explain
+from raftfast.output.plots.trade_off import RATE_MIN, RATE_MIN_NOTE, readout
+from raftfast.tuning.clusters.cluster_data import ClusterData
+from raftfast.tuning.recommendation import Option, Recommendation
 
 _MARGIN_S = 60
 

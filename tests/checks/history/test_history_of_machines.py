@@ -10,9 +10,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import check, history
-
-from ...support.benchmark_files import pytest_json, write_run
-from ...support.command import raftfast as command
+from tests.support.benchmark_files import pytest_json, write_run
+from tests.support.command import raftfast as command
 
 pytestmark = [
     pytest.mark.usefixtures("in_tmp_path"),

@@ -15,9 +15,8 @@ import pytest
 from raftfast import InputError, Notice, check, history
 from raftfast.checks.history.result import History, HistoryPoint, HistoryStep, Trend, Version
 from raftfast.output.reports.check.history import HistoryReport
-
-from ...support.benchmark_files import autosave, go, google, hyperfine, pytest_json, write_run
-from ...support.command import raftfast
+from tests.support.benchmark_files import autosave, go, google, hyperfine, pytest_json, write_run
+from tests.support.command import raftfast
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 

@@ -17,8 +17,7 @@ from raftfast.comparisons.measurements.fit import QUANTILES, compare_measured, r
 from raftfast.output.reports.compare.fit import findings
 from raftfast.statistics.quantiles import quantile_difference
 from raftfast.statistics.summary import PERCENTILES
-
-from ...support.plain_summary import summarise
+from tests.support.plain_summary import summarise
 
 
 def lognormal(seed, size):

@@ -12,9 +12,8 @@ import pytest
 import raftfast
 from raftfast.comparisons.measurements.fit import compare_measured
 from raftfast.comparisons.measurements.misfit import _Candidate, _Changes, _minimum, explain
-
-from ...support.command import raftfast as command
-from ...support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 PRESETS = ("etcd-3.5", "paper", "nats", "nuraft", "consul", "kafka", "tikv", "ratis")

@@ -16,10 +16,9 @@ from raftfast.output.formats import table
 from raftfast.output.reports.compare.report import ComparisonReport
 from raftfast.statistics.differences import Difference
 from raftfast.sweeps.runner import sweep
-
-from ...output.test_plots import assert_fits
-from ...support.command import raftfast
-from ...support.sweeps import SPEC
+from tests.output.test_plots import assert_fits
+from tests.support.command import raftfast
+from tests.support.sweeps import SPEC
 
 KEY = "timeouts.election_ms"
 

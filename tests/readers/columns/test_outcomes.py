@@ -15,8 +15,7 @@ import pytest
 import raftfast
 from raftfast import InputError, Notice
 from raftfast.comparisons.measurements.election_files import read_files
-
-from ...support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.filterwarnings("error::raftfast.Notice")
 

@@ -11,8 +11,7 @@ from raftfast import InputError, Scenario, Spec, SweepResult
 from raftfast._util.toml import inline
 from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.keys.event_fields import FIELDS
-
-from ...support.command import raftfast as command
+from tests.support.command import raftfast as command
 
 PAUSE = {"do": "pause", "who": "leader", "at_ms": 1000, "for_ms": 500}
 SLOW = {"do": "slow", "from": 0, "to": 1, "every_ms": 2000, "add_ms": 50}

@@ -14,8 +14,7 @@ from raftfast import InputError, Scenario, Spec
 from raftfast.errors import Notice
 from raftfast.scenarios.keys.range_parts import PARTS, RANGES
 from raftfast.sweeps.specs.axes import parse_list, parse_range
-
-from ...support.command import raftfast
+from tests.support.command import raftfast
 
 KEY = "timeouts.election_ms"
 OF_RANGE = {"low": 200, "high": 500, "width": 300, "ratio": 2.5}

@@ -15,8 +15,7 @@ from hypothesis import HealthCheck, given, settings, strategies as st
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import Distribution
-
-from ...support.examples import examples
+from tests.support.examples import examples
 
 # Four requests, one answered: a quarter of the round trips, half of the one-way messages.
 PING = """PING 10.0.0.2 (10.0.0.2) 56(84) bytes of data.

@@ -14,9 +14,8 @@ from raftfast import InputError, Scenario, Spec
 from raftfast.core.protocol.formula import Formula
 from raftfast.core.protocol.formula_bounds import FormulaBounds
 from raftfast.scenarios.strategies import formulas
-
-from ...support.command import raftfast as command
-from ...support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 ROUGH = {"network.loss": 0.3, "stop.limit_ms": 4000}
 STALLS = {

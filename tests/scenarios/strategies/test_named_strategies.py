@@ -17,9 +17,8 @@ from raftfast.output.reports.compare.report import ComparisonReport
 from raftfast.output.reports.compare.side_tables import SideTables
 from raftfast.scenarios import preset
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-
-from ...support.command import raftfast as command
-from ...support.examples import examples
+from tests.support.command import raftfast as command
+from tests.support.examples import examples
 
 
 def json_of(*arguments, **how):

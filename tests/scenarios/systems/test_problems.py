@@ -13,8 +13,7 @@ from raftfast.scenarios.systems import problems as rules
 from raftfast.scenarios.systems.problems import Severity, find_problems
 from raftfast.scenarios.systems.system_limits import system_limits
 from raftfast.tuning.choices import Choices
-
-from ...support.command import raftfast as run_command
+from tests.support.command import raftfast as run_command
 
 _, UNADVISED, NEEDS, REFUSED, FAILS = Severity
 NO_LEADER = "so no leader would last"

@@ -9,8 +9,7 @@ from raftfast import Scenario
 from raftfast.scenarios import preset
 from raftfast.scenarios.systems import round_trips
 from raftfast.scenarios.systems.problems import find_problems
-
-from ...support.command import raftfast as run_command
+from tests.support.command import raftfast as run_command
 
 LIMITS_MS = {
     "braft": 200,

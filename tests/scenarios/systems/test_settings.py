@@ -13,8 +13,7 @@ from raftfast.scenarios import preset
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.systems import settings
 from raftfast.sweeps.specs.spec import Spec, parse_list, parse_range
-
-from ...support.command import ROOT, raftfast
+from tests.support.command import ROOT, raftfast
 
 WITH_SETTINGS = sorted({name for names in settings.known().values() for name in names})
 

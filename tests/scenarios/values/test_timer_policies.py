@@ -12,8 +12,7 @@ from raftfast.runs.live.machine import (
     VoteResponse,
 )
 from raftfast.scenarios.values.timer_policies import policy, ranges
-
-from ...support.machines import MS, candidate, server
+from tests.support.machines import MS, candidate, server
 
 
 def deadlines(raft: Raft, contacts: int) -> list[int]:

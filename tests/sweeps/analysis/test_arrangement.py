@@ -5,8 +5,7 @@ import pytest
 
 from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid, has_mixed_sample
 from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems, worst_problems
-
-from ...support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
+from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
 
 LATENCY = "network.latency_ms"
 AXES = {TIMEOUT: [1000, 2000], LATENCY: [1, 9], HEARTBEAT: [50, 100]}

@@ -14,8 +14,7 @@ from raftfast.sweeps.analysis.decision.cells import NEEDLESS
 from raftfast.sweeps.analysis.decision.close_calls import narrow_miss, narrow_pass
 from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
 from raftfast.sweeps.analysis.decision.ties import find_ties
-
-from ...support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
+from tests.support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
 
 ADAPTIVE = {"metric": "election_ms.p99", "precision": 0.01, "max_trials": 4000}
 PAIR = spec_of({TIMEOUT: [1000, 2000]})

@@ -5,8 +5,7 @@ import math
 import pytest
 
 from raftfast.sweeps.analysis.valid_values import FurtherValues
-
-from ...support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
+from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
 
 
 def further(key=TIMEOUT, value=1000, preset="etcd", **base):

@@ -8,8 +8,7 @@ import pytest
 
 from raftfast.readers.reading import collecting, readings
 from raftfast.tuning.clusters.cluster_files import read_cluster
-
-from ...readers.test_reading_reports import pings
+from tests.readers.test_reading_reports import pings
 
 PAGE = b"""# HELP etcd_server_id Server or member ID.
 etcd_server_id{server_id="a1"} 1

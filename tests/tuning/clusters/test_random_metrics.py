@@ -19,8 +19,7 @@ from raftfast.tuning.clusters.metrics.etcd_metrics import (
     STARTED,
 )
 from raftfast.tuning.inputs import cluster_from_data
-
-from ...support.examples import seeds
+from tests.support.examples import seeds
 
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000
 STALLS_A_DAY, ELECTIONS_A_DAY = 24, 8

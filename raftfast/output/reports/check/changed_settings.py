@@ -6,15 +6,15 @@ from collections.abc import Iterable
 from pathlib import PurePath
 from typing import TYPE_CHECKING
 
-from ....errors import InputError
-from ....scenarios.loading.layers import merge_layers
-from ....scenarios.systems.setting_values import in_force
-from ....scenarios.values.user_values import SETTINGS, Layer
-from ....sweeps.specs.identity import KeyChange
+from raftfast.errors import InputError
+from raftfast.scenarios.loading.layers import merge_layers
+from raftfast.scenarios.systems.setting_values import in_force
+from raftfast.scenarios.values.user_values import SETTINGS, Layer
+from raftfast.sweeps.specs.identity import KeyChange
 
 if TYPE_CHECKING:
-    from ....checks.baselines.record import Record
-    from ....scenarios.scenario import Scenario
+    from raftfast.checks.baselines.record import Record
+    from raftfast.scenarios.scenario import Scenario
 
 
 def changed_settings(

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ...._util.error_messages import listed
-from ...._util.wording import counted
-from ....comparisons.elections import Elections
-from ....comparisons.measurements.benchmark_runs import (
+from raftfast._util.error_messages import listed
+from raftfast._util.wording import counted
+from raftfast.comparisons.elections import Elections
+from raftfast.comparisons.measurements.benchmark_runs import (
     MEAN,
     MEDIAN,
     MINIMUM,
@@ -15,7 +15,7 @@ from ....comparisons.measurements.benchmark_runs import (
     run_metrics,
     values_ms,
 )
-from ....statistics.benchmark_runs import SLOWER
+from raftfast.statistics.benchmark_runs import SLOWER
 from .benchmark_table import short_names
 
 

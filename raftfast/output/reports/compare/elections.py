@@ -10,24 +10,44 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ...._util.wording import at_least, counted, interval_text, numbers, shorten_all
-from ....comparisons.elections import CENSORED, CHANGES, INCIDENT_RATES, Elections, further_column
-from ....comparisons.measurements.benchmark_origins import origin_notes
-from ....comparisons.measurements.benchmark_runs import is_benchmark, noise_notes, unit_of_times
-from ....comparisons.measurements.election_rows import DEFAULT_REQUEST
-from ....comparisons.result import can_estimate
-from ....comparisons.verdicts import round_up_trials
-from ....readers.method import Method
-from ....statistics.metric import Metric
-from ....statistics.summary import histogram
-from ..document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from ..metrics import CORRECTION_NOTE, need_correction_note, short_metric_name
+from raftfast._util.wording import at_least, counted, interval_text, numbers, shorten_all
+from raftfast.comparisons.elections import (
+    CENSORED,
+    CHANGES,
+    INCIDENT_RATES,
+    Elections,
+    further_column,
+)
+from raftfast.comparisons.measurements.benchmark_origins import origin_notes
+from raftfast.comparisons.measurements.benchmark_runs import (
+    is_benchmark,
+    noise_notes,
+    unit_of_times,
+)
+from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
+from raftfast.comparisons.result import can_estimate
+from raftfast.comparisons.verdicts import round_up_trials
+from raftfast.output.reports.document import (
+    Chart,
+    CodeText,
+    Document,
+    Figure,
+    Item,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
+from raftfast.output.reports.metrics import CORRECTION_NOTE, need_correction_note, short_metric_name
+from raftfast.readers.method import Method
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.summary import histogram
 
 if TYPE_CHECKING:
-    from ....checks.result import CheckResult
-    from ....comparisons.metric_rows import Comparison
-    from ....comparisons.result import Compared
-    from ....statistics.quantiles import Sample
+    from raftfast.checks.result import CheckResult
+    from raftfast.comparisons.metric_rows import Comparison
+    from raftfast.comparisons.result import Compared
+    from raftfast.statistics.quantiles import Sample
 
 _BINS = 12
 _OTHER_COLUMNS = 52
@@ -205,8 +225,8 @@ class FilesReport(Report):
         return ["file", *self.others[0].rows[0].cells()], rows
 
     def figure(self) -> Figure:
-        from ...plots.elections import draw_measured
-        from ...plots.many_sides import MANY_SIDES
+        from raftfast.output.plots.elections import draw_measured
+        from raftfast.output.plots.many_sides import MANY_SIDES
 
         sides = {side.name: side.measured for side in self.compared.sides}
         if len(sides) >= MANY_SIDES and not self.are_stalls:
@@ -215,7 +235,7 @@ class FilesReport(Report):
         return draw_measured(sides, title, self._sizes())
 
     def _figure_in_rows(self, sides: dict[str, Elections]) -> Figure:
-        from ...plots.elections import draw_measured_in_rows
+        from raftfast.output.plots.elections import draw_measured_in_rows
 
         sizes = sorted(side.size for side in sides.values())
         metrics = ["election_ms.mean"]

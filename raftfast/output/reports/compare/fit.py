@@ -6,21 +6,21 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
-from ...._util.command_lines import quoted
-from ...._util.wording import between, counted, decimals, joined, number, numbers
-from ....comparisons.verdicts import SIGNIFICANT, excludes_zero
-from ....readers.reading import readings
-from ....statistics.intervals import trials_for
-from ..descriptions import describe
-from ..document import CodeText, Document, Item, Report, Strong, Table
+from raftfast._util.command_lines import quoted
+from raftfast._util.wording import between, counted, decimals, joined, number, numbers
+from raftfast.comparisons.verdicts import SIGNIFICANT, excludes_zero
+from raftfast.output.reports.descriptions import describe
+from raftfast.output.reports.document import CodeText, Document, Item, Report, Strong, Table
+from raftfast.readers.reading import readings
+from raftfast.statistics.intervals import trials_for
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-    from ....comparisons.measurements.best_fit import Fit
-    from ....comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
-    from ....comparisons.measurements.misfit import Explanation
-    from ....statistics.differences import Difference
+    from raftfast.comparisons.measurements.best_fit import Fit
+    from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
+    from raftfast.comparisons.measurements.misfit import Explanation
+    from raftfast.statistics.differences import Difference
 
 _CSV_HEADER = (
     "quantile",
@@ -150,7 +150,7 @@ class FitReport(Report):
         return ("file", *_CSV_HEADER), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
 
     def figure(self) -> Figure:
-        from ...plots.elections import draw_measured
+        from raftfast.output.plots.elections import draw_measured
 
         # Files that describe different experiments are simulated separately.
         is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)

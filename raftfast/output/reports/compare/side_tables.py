@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ....comparisons.metric_rows import Comparison
-from ....comparisons.metrics import is_rate, unrestricted_name
-from ....comparisons.result import PairwiseResult
-from ....statistics.metric import Metric
-from .. import metrics
-from ..document import Aside, CodeText, Item, KeyText, Table, TwoLines
-from ..metrics import BEST, MAYBE
+from raftfast.comparisons.metric_rows import Comparison
+from raftfast.comparisons.metrics import is_rate, unrestricted_name
+from raftfast.comparisons.result import PairwiseResult
+from raftfast.output.reports import metrics
+from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Table, TwoLines
+from raftfast.output.reports.metrics import BEST, MAYBE
+from raftfast.statistics.metric import Metric
 from .summary import ComparisonSummary, Pairs
 
 _COMPARED_IN_HTML = 2

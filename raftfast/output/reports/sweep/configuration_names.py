@@ -7,16 +7,16 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
-from ...._util.wording import joined, number, plural, time_text
-from ....scenarios.keys.range_parts import PART_KEYS, timeout_range
-from ....scenarios.keys.short_keys import short_name
-from ....statistics.metric import Metric
-from ....sweeps.analysis.decision.cells import NEEDLESS, is_time
-from ....sweeps.analysis.decision.configurations import is_condition
-from ....sweeps.analysis.decision.limits import Limit
-from ....sweeps.analysis.decision.problems import WorstProblem
-from ....sweeps.analysis.recommendation import SweepRecommendation
-from ..metrics import listed, rate_name
+from raftfast._util.wording import joined, number, plural, time_text
+from raftfast.output.reports.metrics import listed, rate_name
+from raftfast.scenarios.keys.range_parts import PART_KEYS, timeout_range
+from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
+from raftfast.sweeps.analysis.decision.configurations import is_condition
+from raftfast.sweeps.analysis.decision.limits import Limit
+from raftfast.sweeps.analysis.decision.problems import WorstProblem
+from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .point_cells import text, value_texts
 
 _TIMES = {

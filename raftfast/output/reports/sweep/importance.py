@@ -6,19 +6,19 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
-from ...._util.wording import between, counted, decimals, joined, number, signed
-from ....comparisons.metrics import is_rate
-from ....scenarios.keys.notation import as_typed
-from ....scenarios.keys.short_keys import short_name
-from ....scenarios.strategies.named_strategies import without_formula
-from ....statistics.metric import Metric
-from ....sweeps.export import as_text
-from ..descriptions import WIDTH
-from ..document import CodeText, Document, Item, Report, Strong, Table
+from raftfast._util.wording import between, counted, decimals, joined, number, signed
+from raftfast.comparisons.metrics import is_rate
+from raftfast.output.reports.descriptions import WIDTH
+from raftfast.output.reports.document import CodeText, Document, Item, Report, Strong, Table
+from raftfast.scenarios.keys.notation import as_typed
+from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.scenarios.strategies.named_strategies import without_formula
+from raftfast.statistics.metric import Metric
+from raftfast.sweeps.export import as_text
 
 if TYPE_CHECKING:
-    from ....sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
-    from ....sweeps.analysis.importance import Importance
+    from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
+    from raftfast.sweeps.analysis.importance import Importance
 
 _UNSURE = "~"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.

@@ -6,15 +6,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
-from ...._util.wording import joined, number, round_as_typed
-from ....comparisons.metrics import is_rate
-from ....scenarios.keys.notation import as_typed
-from ....scenarios.keys.short_keys import short_name
-from ....scenarios.strategies.named_strategies import without_formula, without_hash
-from ....statistics.metric import Metric
-from ....sweeps.analysis.bins import Span
-from ..document import KeyText
-from ..metrics import value as metric_value
+from raftfast._util.wording import joined, number, round_as_typed
+from raftfast.comparisons.metrics import is_rate
+from raftfast.output.reports.document import KeyText
+from raftfast.output.reports.metrics import value as metric_value
+from raftfast.scenarios.keys.notation import as_typed
+from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.scenarios.strategies.named_strategies import without_formula, without_hash
+from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.bins import Span
 
 
 def text(value: Any, column: str = "", *, key: str = "") -> str:

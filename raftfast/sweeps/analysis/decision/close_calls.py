@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...._util.array_types import Bools
+from raftfast._util.array_types import Bools
 from .limits import Limit
 
 

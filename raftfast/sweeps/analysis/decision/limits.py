@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...._util.array_types import Bools, Floats
-from ...filters import Condition
+from raftfast._util.array_types import Bools, Floats
+from raftfast.sweeps.filters import Condition
 
 
 class Estimates(NamedTuple):

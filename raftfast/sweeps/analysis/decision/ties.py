@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...._util.array_types import Floats, Ints
-from ....statistics.differences import ALPHA, critical_z
+from raftfast._util.array_types import Floats, Ints
+from raftfast.statistics.differences import ALPHA, critical_z
 
 
 class Ties(NamedTuple):

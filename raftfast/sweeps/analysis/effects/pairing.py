@@ -15,9 +15,9 @@ from itertools import combinations
 
 import numpy as np
 
-from ...._util.array_types import Floats, Ints
-from ....statistics.effects import Levels
-from ....statistics.paired_effects import remaining_variance
+from raftfast._util.array_types import Floats, Ints
+from raftfast.statistics.effects import Levels
+from raftfast.statistics.paired_effects import remaining_variance
 from .point_scores import PointScores
 
 _REPLAYED_LINES = (3, 2)

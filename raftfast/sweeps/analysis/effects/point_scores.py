@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cache, cached_property, partial
 
-from .... import engine
-from ...._util.interrupts import run_interruptibly
-from ....errors import RaftfastError
-from ....runs.engine_config import engine_config
-from ....runs.worker import Worker
-from ....scenarios.strategies.named_strategies import is_code
-from ....statistics.columns import BLOCK, Columns, block_digest, weighted_sums
-from ....statistics.histograms.packing import unpack_samples
-from ....statistics.metric import Metric
-from ....statistics.paired_effects import Scores, trial_scores
-from ...part import DIGEST_BYTES, Part
-from ...specs.spec import Spec
-from ...storage.store import Store
+from raftfast import engine
+from raftfast._util.interrupts import run_interruptibly
+from raftfast.errors import RaftfastError
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.strategies.named_strategies import is_code
+from raftfast.statistics.columns import BLOCK, Columns, block_digest, weighted_sums
+from raftfast.statistics.histograms.packing import unpack_samples
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.paired_effects import Scores, trial_scores
+from raftfast.sweeps.part import DIGEST_BYTES, Part
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.store import Store
 
 _EVENTS_MIN, _EVENTS_MAX = 5e7, 5e8
 _EVENTS_FRACTION = 0.02

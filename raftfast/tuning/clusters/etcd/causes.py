@@ -14,9 +14,9 @@ from dataclasses import replace
 from itertools import chain
 from operator import attrgetter
 
-from ..cluster_data import FIRST_TERM, OPENING_S, Cause, Election, Stall
-from ..outages import GAP_S
-from ..shutdowns import Downtime
+from raftfast.tuning.clusters.cluster_data import FIRST_TERM, OPENING_S, Cause, Election, Stall
+from raftfast.tuning.clusters.outages import GAP_S
+from raftfast.tuning.clusters.shutdowns import Downtime
 from .log import EtcdLog, RaftEvent
 from .term_history import Succession, TermHistory
 

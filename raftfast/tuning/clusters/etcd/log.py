@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Literal
 
-from ...._util.units import DAY_MS, compound_ms
-from ..cluster_data import HEARTBEAT_MS, Stall
-from ..logs.lines import LogEntry, entries, line_at, line_starts
-from ..logs.process_log import ProcessLog
-from ..logs.timestamps import LogClock, Time
+from raftfast._util.units import DAY_MS, compound_ms
+from raftfast.tuning.clusters.cluster_data import HEARTBEAT_MS, Stall
+from raftfast.tuning.clusters.logs.lines import LogEntry, entries, line_at, line_starts
+from raftfast.tuning.clusters.logs.process_log import ProcessLog
+from raftfast.tuning.clusters.logs.timestamps import LogClock, Time
 
 _HEX = rb"([0-9a-f]{1,16})"
 _LOST_LEASE = b"leaderelection lost"

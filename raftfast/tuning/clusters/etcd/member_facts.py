@@ -7,10 +7,10 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from ...._util.units import DAY_S
-from ..cluster_data import Member, Stall
-from ..metrics.etcd_metrics import Page
-from ..metrics.member_series import MemberSeries, Spans
+from raftfast._util.units import DAY_S
+from raftfast.tuning.clusters.cluster_data import Member, Stall
+from raftfast.tuning.clusters.metrics.etcd_metrics import Page
+from raftfast.tuning.clusters.metrics.member_series import MemberSeries, Spans
 from .log import EtcdLog, Pause
 from .term_history import TermHistory
 

@@ -14,13 +14,18 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from ...._util.units import DAY_S
-from ....statistics.counts import binomial_tail
-from ..cluster_data import Cause, Election, Stall, needless
-from ..metrics.etcd_metrics import Page
-from ..metrics.member_series import MemberSeries, Spans, Step, series_by_member
-from ..metrics.stall_lengths import Counts, lengths_ms
-from ..outages import MEMBERS_MIN
+from raftfast._util.units import DAY_S
+from raftfast.statistics.counts import binomial_tail
+from raftfast.tuning.clusters.cluster_data import Cause, Election, Stall, needless
+from raftfast.tuning.clusters.metrics.etcd_metrics import Page
+from raftfast.tuning.clusters.metrics.member_series import (
+    MemberSeries,
+    Spans,
+    Step,
+    series_by_member,
+)
+from raftfast.tuning.clusters.metrics.stall_lengths import Counts, lengths_ms
+from raftfast.tuning.clusters.outages import MEMBERS_MIN
 
 COVERAGE_FACTOR = 2
 """Stalls are taken from the metrics only if the metrics cover at least this many times as many days

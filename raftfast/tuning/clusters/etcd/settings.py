@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any
 
-from ....scenarios import preset
-from ....scenarios.scenario import Scenario
+from raftfast.scenarios import preset
+from raftfast.scenarios.scenario import Scenario
 from .log import EtcdLog
 
 _ETCD = "etcd-3.5"

@@ -10,9 +10,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import chain, pairwise
 
-from ...._util.units import DAY_S
-from ...._util.wording import counted, joined
-from ..cluster_data import (
+from raftfast._util.units import DAY_S
+from raftfast._util.wording import counted, joined
+from raftfast.tuning.clusters.cluster_data import (
     ClusterData,
     Election,
     Histogram,
@@ -22,10 +22,17 @@ from ..cluster_data import (
     Shutdown,
     needless,
 )
-from ..logs.process_log import ProcessEvent
-from ..metrics.etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
-from ..metrics.member_series import Spans, removed_members, series_by_member
-from ..outages import (
+from raftfast.tuning.clusters.logs.process_log import ProcessEvent
+from raftfast.tuning.clusters.metrics.etcd_metrics import (
+    HAS_LEADER,
+    LATE,
+    LEADERS,
+    MEMBER,
+    STARTED,
+    Page,
+)
+from raftfast.tuning.clusters.metrics.member_series import Spans, removed_members, series_by_member
+from raftfast.tuning.clusters.outages import (
     COLLECTED_S,
     GAP_S,
     MEMBERS_MIN,
@@ -37,7 +44,7 @@ from ..outages import (
     outages_in_last_pages,
     probe_signs,
 )
-from ..shutdowns import (
+from raftfast.tuning.clusters.shutdowns import (
     Downtime,
     Events,
     add_unnamed_files,

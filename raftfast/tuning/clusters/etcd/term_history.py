@@ -14,8 +14,8 @@ from dataclasses import dataclass, replace
 from operator import attrgetter
 from typing import Literal
 
-from ..cluster_data import FIRST_TERM, Stall
-from ..outages import Sign, is_brief
+from raftfast.tuning.clusters.cluster_data import FIRST_TERM, Stall
+from raftfast.tuning.clusters.outages import Sign, is_brief
 from .log import LoggedCampaign, Pause, RaftEvent
 
 _AFTER_STALL_S = 5.0

@@ -11,8 +11,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 
-from ..cluster_data import FIRST_TERM, OPENING_S, Cause, Election, LoggedFailure, Stall
-from ..outages import GAP_S, is_brief
+from raftfast.tuning.clusters.cluster_data import (
+    FIRST_TERM,
+    OPENING_S,
+    Cause,
+    Election,
+    LoggedFailure,
+    Stall,
+)
+from raftfast.tuning.clusters.outages import GAP_S, is_brief
 from .log import FOLLOWER_TIMEOUTS, LATE_FACTOR, ServerEvent
 from .servers import ServerHistory
 

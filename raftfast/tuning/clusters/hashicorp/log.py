@@ -19,14 +19,12 @@ from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
-from ...._util.units import compound_ms
-from ..cluster_data import (
-    Stall,
-)
-from ..logs.process_log import ProcessLog, parse_host, quote
-from ..logs.timestamps import LogClock, Time
-from ..metrics.member_series import Spans
-from ..outages import Sign
+from raftfast._util.units import compound_ms
+from raftfast.tuning.clusters.cluster_data import Stall
+from raftfast.tuning.clusters.logs.process_log import ProcessLog, parse_host, quote
+from raftfast.tuning.clusters.logs.timestamps import LogClock, Time
+from raftfast.tuning.clusters.metrics.member_series import Spans
+from raftfast.tuning.clusters.outages import Sign
 
 # Identifies the system by the name of its logger or, in older versions, by its port.
 _SYSTEM = re.compile(

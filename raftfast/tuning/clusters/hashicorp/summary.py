@@ -8,19 +8,25 @@ from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from ...._util.units import DAY_S
-from ....errors import InputError
-from ....scenarios.scenario import Scenario
-from ..cluster_data import (
+from raftfast._util.units import DAY_S
+from raftfast.errors import InputError
+from raftfast.scenarios.scenario import Scenario
+from raftfast.tuning.clusters.cluster_data import (
     ClusterData,
     Histogram,
     LoggedFailure,
     Member,
     Outage,
 )
-from ..metrics.member_series import Spans
-from ..outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
-from ..shutdowns import Events, add_unnamed_files, as_outages, crashes, shutdowns
+from raftfast.tuning.clusters.metrics.member_series import Spans
+from raftfast.tuning.clusters.outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
+from raftfast.tuning.clusters.shutdowns import (
+    Events,
+    add_unnamed_files,
+    as_outages,
+    crashes,
+    shutdowns,
+)
 from .causes import HashicorpCauses
 from .log import FOLLOWER_TIMEOUTS, HashicorpLog
 from .servers import server_histories

@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator
 from itertools import chain, islice
 
-from ....errors import InputError
-from ..archives import LINE_MAX
+from raftfast.errors import InputError
+from raftfast.tuning.clusters.archives import LINE_MAX
 from .lines import COLOURS
 
 _JSON = re.compile(rb'\s*(?:\{|\[\s*[\[{"])')

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from itertools import islice, pairwise
 from typing import Literal, NamedTuple, cast
 
-from ...._util.printable import without_login
-from ...._util.wording import shorten
+from raftfast._util.printable import without_login
+from raftfast._util.wording import shorten
 from .lines import LogEntry, entries, line_at, line_starts
 from .timestamps import LogClock, Time
 

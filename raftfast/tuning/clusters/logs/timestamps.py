@@ -6,7 +6,7 @@ import re
 from datetime import UTC, datetime, timedelta
 from typing import Literal, NamedTuple
 
-from ...._util.units import DAY_S
+from raftfast._util.units import DAY_S
 from .month_names import MonthNames
 
 _CLOCK = rb"(\d\d:\d\d:\d\d(?:[.,]\d+)?)"

@@ -13,7 +13,7 @@ from itertools import pairwise
 from statistics import median
 from typing import Any, NamedTuple
 
-from ..cluster_data import Histogram
+from raftfast.tuning.clusters.cluster_data import Histogram
 
 _SERIES = re.compile(
     rb"^([a-z_]+)(?:\{(.*)\})? +([0-9.eE+-]+|\+Inf|NaN)(?: (\d+(?:\.\d+)?))?\s*(?:# .*)?$"

@@ -11,9 +11,9 @@ import ssl
 import time
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
-from ...._util.printable import without_login
-from ...._util.wording import duration
-from ....errors import InputError
+from raftfast._util.printable import without_login
+from raftfast._util.wording import duration
+from raftfast.errors import InputError
 from .etcd_metrics import (
     HAS_LEADER,
     IS_LEADER,

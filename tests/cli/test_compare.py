@@ -512,7 +512,7 @@ def test_a_comparison_of_two_strategies_is_short_and_teaches_no_options(capsys):
 @pytest.mark.parametrize("shares_terminal", [False, True])
 def test_a_terminal_shows_a_failure_once(command, shares_terminal, capsys, monkeypatch):
     monkeypatch.setattr(
-        f"raftfast.cli.{command.split()[0]}.shares_terminal", lambda: shares_terminal
+        f"raftfast.cli.commands.{command.split()[0]}.shares_terminal", lambda: shares_terminal
     )
     main([*command.split(), "--strategy", "uniform_ms / 3", "-n", "5"])
     printed = capsys.readouterr()

@@ -157,7 +157,7 @@ def test_strategies_are_listed_as_markdown() -> None:
     end = lines.index("")
     assert end == 2 + len(ENTRIES)
     assert all(line.startswith("| ") and line.count(" | ") == 3 for line in lines[:end])
-    assert any(line.startswith("| detector=ewma |") for line in lines[end:])
+    assert any(line.startswith("| detector=phi |") for line in lines[end:])
     text = raftfast("strategies", "redraw", "--format", "md").stdout
     blocks = text.split("```toml\n")
     assert len(blocks) == 3

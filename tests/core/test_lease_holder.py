@@ -279,7 +279,7 @@ def test_run_says_what_outages_cost_a_client():
             "This excludes crashes",
         ),
         (["-p", "stop.limit_ms=9000"], "raise stop.limit_ms"),
-        (["-p", "clients.lease=pd"], "--preset pd"),
+        (["-p", "clients.lease=pd"], "PD"),
     ],
 )
 def test_run_describes_the_simulated_lease(options, says):

@@ -381,7 +381,7 @@ def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     # The interpreted backend does not measure the running cluster.
     winner = r"the slowest 10 % are fastest with escape\.|cluster, escape has the shortest"
     assert re.search(winner, " ".join(text.split()))
-    assert re.search(r"\nphi-accrual +[\d.]+ +\d", text)
+    assert re.search(r"\nphi-accrual +[\d.]+( s)? +\d", text)
 
 
 @pytest.mark.slow

@@ -39,8 +39,9 @@ def test_windows_gets_one_line_with_double_quotes_only_where_needed(monkeypatch)
         "-p",
         "loss=0.01",
     ]
-    *_, line = raftfast("run", "paper", "-n", "5", *words).stdout.splitlines()
-    assert line.startswith("  raftfast run paper") and '"low_ms + 20*server + 100*u"' in line
+    text = raftfast("run", "paper", "-n", "5", "--format", "md", *words).stdout
+    (line,) = [line for line in text.splitlines() if "raftfast run paper" in line]
+    assert "loss=0.01" in line and '"low_ms + 20*server + 100*u"' in line
 
 
 def test_no_other_module_quotes_a_command():

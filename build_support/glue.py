@@ -11,7 +11,7 @@ _HEAD = """\
 #endif
 """
 # Constructors, wrappers, type slots and the module's set-up do little but call Python's C API.
-_PREFIXES = ("pw", "tp", "getprop", "pymod", "memoryview")
+_PREFIXES = ("pw", "tp", "getprop", "pymod")
 _NAMES = (r"\w+__init__", r"__Pyx_modinit_\w+", *(rf"__pyx_{kind}_\w+" for kind in _PREFIXES))
 _GLUE = re.compile(rf"(?m)^static (?!CYTHON_INLINE)(?=[\w *]*\b(?:{'|'.join(_NAMES)})\()")
 # Cython lists all C methods in tables, but calls those of a final class directly. The entry of an

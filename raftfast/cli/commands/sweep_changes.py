@@ -1,0 +1,83 @@
+"""Suggests a new sweep to a user who tries to change the keys of a stored sweep."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from raftfast._util.command_lines import command_line
+from raftfast._util.printable import as_argument
+from raftfast.cli.invocation import repeat
+from raftfast.output.reports.descriptions import with_option
+from raftfast.scenarios.keys.notation import as_typed
+from raftfast.scenarios.strategies.named_strategies import without_hash
+from raftfast.scenarios.systems.settings import whole_key
+from raftfast.sweeps.results import SweepResult
+from raftfast.sweeps.specs.axes import Axis
+from raftfast.sweeps.specs.parser import SpecParts
+
+
+def new_sweep_advice(
+    path: str, axes: Sequence[Axis], overrides: Sequence[str], strategy: str | None
+) -> str:
+    """Say how to repeat the sweep in a results file with the options of the current command."""
+    with SweepResult.open(path) as stored:
+        parts = stored.spec.parts
+        has_stalls = bool(stored._store.meta.stalls())
+    if has_stalls or not _is_command_known(parts):
+        return "repeat the original sweep with your changes and another -o file"
+
+    changed_keys = {whole_key(axis.keys[0]) for axis in axes}
+    changed_keys |= {whole_key(text.partition("=")[0]) for text in overrides}
+    if strategy:
+        changed_keys.add(whole_key("strategy"))
+
+    words = []
+    if parts.base.source:
+        words.append(as_argument(parts.base.source))
+    words += _unchanged_keys(parts, changed_keys)
+    words += repeat()[3:]  # The first words are `raftfast sweep PATH`.
+    for option, value in _stored_options(parts).items():
+        if value and option not in words:
+            words += [option, str(value)]
+    words = with_option(words, "-o", _unused_name(path))
+    return f"for a new sweep, run raftfast sweep {command_line(words)}"
+
+
+def _is_command_known(parts: SpecParts) -> bool:
+    if parts.base.source:
+        return os.path.isfile(parts.base.source)
+    return bool(_typed_axes(parts))
+
+
+def _typed_axes(parts: SpecParts) -> list[Axis]:
+    return [axis for axis in parts.axes if axis.source in ("-L", "-P")]
+
+
+def _unchanged_keys(parts: SpecParts, changed_keys: set[str]) -> list[str]:
+    """Return the stored sweep's -L and -p options, except those for the changed keys."""
+    options = [("-L", axis.keys[0], axis.columns[0]) for axis in _typed_axes(parts)]
+    for layer in parts.base.over:
+        options += [("-p", key, [value]) for key, value in layer.values.items()]
+    words = []
+    for option, key, values in options:
+        if whole_key(key) not in changed_keys:
+            listed = ",".join(without_hash(as_typed(key, value)) for value in values)
+            words += [option, f"{key}={listed}"]
+    return words
+
+
+def _stored_options(parts: SpecParts) -> dict[str, object]:
+    base = parts.base
+    has_sweep_file = base.source and not base.is_scenario
+    preset = None if has_sweep_file else base.sources.preset  # A sweep file names its own preset.
+    return {"--preset": preset, "--scenario": base.sources.under, "-n": parts.trials}
+
+
+def _unused_name(path: str) -> str:
+    """Return the first of NAME.2.db, NAME.3.db and so on that does not exist."""
+    stem = os.path.splitext(path)[0]
+    number = 2
+    while os.path.exists(f"{stem}.{number}.db"):
+        number += 1
+    return f"{stem}.{number}.db"

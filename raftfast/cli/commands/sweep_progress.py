@@ -1,0 +1,83 @@
+"""Shows the progress of a sweep, and forecasts its end."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from raftfast._util import cores
+from raftfast._util.interrupts import Background
+from raftfast._util.wording import counted
+from raftfast.cli.progress import Reporter
+from raftfast.sweeps.estimate import TimeLeft
+from raftfast.sweeps.runner import SweepProgress
+from raftfast.sweeps.specs.spec import Spec
+
+_FORECAST_AFTER_S = 1.0  # The first forecast must be ready when the reporter explains a slow run.
+
+
+def progress_callback(
+    reporter: Reporter, spec: Spec, points: Sequence[int], options: dict[str, Any]
+) -> Callable[[SweepProgress], None]:
+    if options["scheduler"] is not None:  # A local pilot run cannot predict other machines.
+        return partial(report_progress, reporter)
+    return _Forecast(reporter, TimeLeft(spec, points), cores.workers(options["jobs"]))
+
+
+@dataclass
+class _Forecast:
+    """Shows progress, and allows for the cost of later points if the sweep lasts a few seconds."""
+
+    reporter: Reporter
+    time_left: TimeLeft | None
+    workers: int
+    measure_after_s: float = _FORECAST_AFTER_S
+
+    def __call__(self, state: SweepProgress) -> None:
+        if state.checks is not None or state.stalled is not None:
+            self.time_left = None  # It knows only the trials of the coarse sweep.
+        if self.time_left is None:
+            report_progress(self.reporter, state)
+            return
+        if self._elapsed_s > self.measure_after_s:
+            self.measure_after_s = math.inf
+            Background(partial(self._measure, self.time_left, state.done + state.failed)).start()
+        trials_left = state.trials_left - state.trials_running
+        self.reporter.least_left_s = self.time_left.seconds(trials_left, self.workers)
+        self.reporter.relative_cost = self.time_left.relative_cost(trials_left)
+        report_progress(self.reporter, state)
+
+    @property
+    def _elapsed_s(self) -> float:
+        return self.reporter.clock() - self.reporter.started_at
+
+    def _measure(self, time_left: TimeLeft, done: int) -> None:
+        time_left.measure(done)
+        self.measure_after_s = self._elapsed_s + _FORECAST_AFTER_S
+
+
+def report_progress(reporter: Reporter, state: SweepProgress) -> None:
+    """Show how many points and trials are done, counting part of any long trial in progress."""
+    if state.planned is not None:
+        reporter.begin("configurations planned")
+        reporter(*state.planned)
+        return
+    if state.checks is not None:
+        reporter.begin("stability checks")
+        reporter.may_end_early = True
+        reporter(state.checks, 0)
+        return
+    if reporter.may_end_early:
+        reporter.may_end_early = False
+        reporter.restart("trials of the finer sweep")
+    if state.stalled is not None:
+        if not state.stalled[0]:
+            reporter.restart("points with stalls")
+        reporter(*state.stalled)
+        return
+    whole, fraction = divmod(state.trials_running, 1)
+    reporter.context = f"{state.done + state.failed:,} of {counted(state.points, 'point')}"
+    reporter(state.trials + int(whole), state.trials + state.trials_left, fraction)

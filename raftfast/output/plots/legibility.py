@@ -9,6 +9,7 @@ from typing import Any
 
 from matplotlib.axis import Axis
 from matplotlib.figure import Figure
+from matplotlib.font_manager import FontProperties
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.text import Annotation, Text
 from matplotlib.textpath import text_to_path
@@ -48,18 +49,26 @@ def plain_log_ticks(axis: Axis) -> None:
 def wrap(text: Text, width_in: float) -> None:
     """Break a text into lines of at most this width. matplotlib's own wrapping leaves no margin."""
     font = text.get_fontproperties()
-    width_pt = 72 * width_in / _HINTING
-    lines: list[str] = []
+    words = text.get_text().split(" ")
     with warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing")
-        for word in text.get_text().split(" "):
-            longer = " ".join([*lines[-1:], word])
-            length_pt, _, _ = text_to_path.get_text_width_height_descent(longer, font, False)
-            if length_pt <= width_pt:
-                lines[-1:] = [longer]
-            else:
-                lines.append(word)
+        widths_pt = {word: _width_pt(word, font) for word in {" ", *words}}
+    line_max_pt = 72 * width_in / _HINTING
+    lines: list[str] = []
+    line_pt = 0.0
+    for word in words:
+        line_pt += widths_pt[" "] + widths_pt[word]
+        if lines and line_pt <= line_max_pt:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+            line_pt = widths_pt[word]
     text.set_text("\n".join(lines))
+
+
+def _width_pt(text: str, font: FontProperties) -> float:
+    width_pt, _, _ = text_to_path.get_text_width_height_descent(text, font, ismath=False)
+    return width_pt
 
 
 class LegibleLayout(ConstrainedLayoutEngine):

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import warnings
+from collections.abc import Mapping
+from functools import cache
 
 from raftfast.errors import Notice
 from raftfast.scenarios.description import find_preset
@@ -27,9 +29,14 @@ def corrections_since(spec: Spec, version: str) -> list[str]:
     return list(dict.fromkeys(names))
 
 
+@cache
+def _misleading_presets() -> Mapping[str, Mapping[str, str]]:
+    return dict(packaged_toml("earlier_presets.toml")["misleading"])
+
+
 def warn_of_old_presets(spec: Spec, path: str) -> None:
     """Warn if a stored sweep has an earlier version of a preset whose results mislead."""
-    misleading = packaged_toml("earlier_presets.toml")["misleading"]
+    misleading = _misleading_presets()
     for layer in spec.parts.base.all_layers():
         name = find_preset([layer])
         if name in misleading and misleading[name]["key"] in layer.values:

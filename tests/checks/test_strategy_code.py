@@ -41,6 +41,7 @@ def run(capsys):
     return run
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", ["table", "md", "csv"])
 def test_an_edit_that_changes_no_result_is_reported_once(run, form):
     command = f"check --against b.json --strict --format {form} {MINE}"
@@ -67,6 +68,7 @@ def test_other_code_is_no_edit(run):
     assert "source" not in out + err
 
 
+@pytest.mark.sampled
 @pytest.mark.follows("is not loaded without --strategy")
 @pytest.mark.parametrize(
     ("key", "lenient"), [("", 0), ('strategy = "uniform"', 0), ('strategy = "9 * uniform_ms"', 3)]
@@ -83,6 +85,7 @@ def test_a_check_without_the_code_of_its_baseline_is_incomplete(run, key, lenien
     assert (code, UNLOADED in out + err) == (0, False)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("option", ["--strategy uniform", "-p strategy=uniform"])
 def test_an_option_may_replace_the_code_of_the_baseline(run, option):
     code, out, err = run(f"check --against b.json --allow-changed --strict {option}")
@@ -113,6 +116,7 @@ def test_both_commands_of_the_workflow_take_the_strategy_from_one_variable():
     assert done.stdout.count(MINE) == 2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["run", "trace --trial 0"])
 def test_a_replay_warns_of_edited_code(run, command):
     assert run(f"sweep -L nodes=3,5 -n 5 -o s.db {MINE}")[0] == 0

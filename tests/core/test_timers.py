@@ -204,6 +204,22 @@ def test_detectors_with_random_heartbeats(engine: str, count: int) -> None:
     assert silences[2] == int(quantile) * 3 // 2
 
 
+@pytest.mark.parametrize("distinct_gaps", [3, 300, 10**8])
+def test_aten_follows_the_percentile_after_every_heartbeat(engine, distinct_gaps):
+    rng = np.random.default_rng(distinct_gaps)
+    detector = engines.load(engine).Detector(2, constants.DETECTOR_ATEN, 50, 1)
+    # A restart forgets the gaps. The long gaps at the beginning later leave the window.
+    for count in (1400, 150):
+        detector.start(1, 0)
+        gaps = rng.integers(0, distinct_gaps, count)
+        gaps[:200] *= 100
+        measured = np.append(50, gaps)
+        for seen, at in enumerate(np.cumsum(gaps).tolist(), start=2):
+            detector.on_heartbeat(1, at)
+            last = np.sort(measured[:seen][-1000:])
+            assert detector.timeout(1) == last[len(last) * 99 // 100] * 3 // 2
+
+
 def test_a_fast_clock_elects_nobody_before_the_crash():
     # Heartbeats wait for the tick at 15 ms, and a timeout of 4 ticks can be over after 13.5 ms.
     keys = ["timeouts.election_ms=[20, 40]", "timeouts.heartbeat_ms=13", "timeouts.tick_ms=5"]

@@ -11,8 +11,11 @@ _HEAD = """\
 #endif
 """
 # Constructors, wrappers, type slots and the module's set-up do little but call Python's C API.
-_PREFIXES = ("pw", "tp", "getprop", "pymod")
-_NAMES = (r"\w+__init__", r"__Pyx_modinit_\w+", *(rf"__pyx_{kind}_\w+" for kind in _PREFIXES))
+_PREFIXES = ("pw", "tp", "getprop", "pymod", "array", "memview")
+# Each new simulator creates and frees many memory views, but never slices, copies or prints them.
+_MEMORY_VIEWS = r"__pyx_memoryview_(?!\w*(?:cinit|dealloc|new))\w+"
+_NAMES = [r"\w+__init__", r"__Pyx_modinit_\w+", _MEMORY_VIEWS]
+_NAMES += [rf"__pyx_{kind}_\w+" for kind in _PREFIXES]
 _GLUE = re.compile(rf"(?m)^static (?!CYTHON_INLINE)(?=[\w *]*\b(?:{'|'.join(_NAMES)})\()")
 # Cython lists all C methods in tables, but calls those of a final class directly. The entry of an
 # inlined method would only make the compiler keep a copy that never runs.

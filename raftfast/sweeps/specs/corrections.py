@@ -38,7 +38,7 @@ def warn_of_old_presets(spec: Spec, path: str) -> None:
     """Warn if a stored sweep has an earlier version of a preset whose results mislead."""
     misleading = _misleading_presets()
     for layer in spec.parts.base.all_layers():
-        name = find_preset([layer])
+        name = find_preset([layer]) or ""
         if name in misleading and misleading[name]["key"] in layer.values:
             problem = f"this sweep has an old {name} preset, {misleading[name]['flaw']}"
             remedy = "to correct that, repeat the sweep with a new file"

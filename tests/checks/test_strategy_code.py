@@ -52,6 +52,7 @@ def test_an_edit_that_changes_no_result_is_reported_once(run, form):
     assert "Nothing changed" not in out
 
 
+@pytest.mark.slow
 def test_an_edit_is_reported_in_python_and_beside_other_changes(run):
     Path("mine.py").write_text(f"{SOURCE}# a comment", "utf-8")
     verdict = raftfast.check(against="b.json", strategy="mine.py:mine", strict=True)
@@ -85,7 +86,7 @@ def test_a_check_without_the_code_of_its_baseline_is_incomplete(run, key, lenien
     assert (code, UNLOADED in out + err) == (0, False)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--strategy uniform", "-p strategy=uniform"])
 def test_an_option_may_replace_the_code_of_the_baseline(run, option):
     code, out, err = run(f"check --against b.json --allow-changed --strict {option}")
@@ -116,7 +117,7 @@ def test_both_commands_of_the_workflow_take_the_strategy_from_one_variable():
     assert done.stdout.count(MINE) == 2
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["run", "trace --trial 0"])
 def test_a_replay_warns_of_edited_code(run, command):
     assert run(f"sweep -L nodes=3,5 -n 5 -o s.db {MINE}")[0] == 0
@@ -129,6 +130,7 @@ def test_a_replay_warns_of_edited_code(run, command):
     assert "source" not in run(f"{replay} --strategy other.py:mine")[2]
 
 
+@pytest.mark.slow
 def test_a_replay_in_python_warns_of_edited_code(run):
     run(f"sweep -L nodes=3,5 -n 5 -o s.db {MINE}")
     with raftfast.SweepResult.open("s.db") as points:

@@ -508,6 +508,7 @@ def test_a_comparison_of_two_strategies_is_short_and_teaches_no_options(capsys):
     assert len(output.splitlines()) <= 12 and "--" not in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["run paper", "compare paper -L nodes=3,5"])
 @pytest.mark.parametrize("shares_terminal", [False, True])
 def test_a_terminal_shows_a_failure_once(command, shares_terminal, capsys, monkeypatch):

@@ -186,7 +186,7 @@ def test_detectors_with_random_heartbeats(engine: str, count: int) -> None:
     measured = np.concatenate([[50 * ms], gaps])
     classes = engines.load(engine)
     silences = []
-    for kind in (constants.DETECTOR_EWMA, constants.DETECTOR_PHI, constants.DETECTOR_ATEN):
+    for kind in (constants.DETECTOR_EWMA, constants.DETECTOR_PHI):
         detector = classes.Detector(2, kind, 50 * ms, 1)
         detector.start(1, 0)
         for at in np.cumsum(gaps):
@@ -199,9 +199,6 @@ def test_detectors_with_random_heartbeats(engine: str, count: int) -> None:
     assert silences[0] == pytest.approx(min(max(3 * average, 100 * ms), 2000 * ms))
     deviation = max(last.std(), 100 * ms)
     assert silences[1] == pytest.approx(last.mean() + 3000 * ms + 5.6120012442 * deviation)
-    # 1.5 times the smallest gap that more than 99 % of the gaps do not exceed.
-    quantile = next(gap for gap in sorted(last) if (last <= gap).mean() > 0.99)
-    assert silences[2] == int(quantile) * 3 // 2
 
 
 @pytest.mark.parametrize("distinct_gaps", [3, 300, 10**8])
@@ -217,6 +214,7 @@ def test_aten_follows_the_percentile_after_every_heartbeat(engine, distinct_gaps
         for seen, at in enumerate(np.cumsum(gaps).tolist(), start=2):
             detector.on_heartbeat(1, at)
             last = np.sort(measured[:seen][-1000:])
+            # 1.5 times the smallest gap that more than 99 % of the gaps do not exceed.
             assert detector.timeout(1) == last[len(last) * 99 // 100] * 3 // 2
 
 

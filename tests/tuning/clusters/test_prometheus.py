@@ -193,6 +193,7 @@ def test_the_settings_show_how_long_stalls_were(prometheus: str) -> None:
     assert sum(ms > 500 * (1 + 1 / 3) for ms in lengths_ms) == pytest.approx(ELECTIONS, abs=1)
 
 
+@pytest.mark.slow
 def test_saved_responses_of_prometheus_are_read(prometheus: str, tmp_path: Path) -> None:
     query = "%7Bjob=%22prod%22%7D"
     times = f"start={END_S - 5 * 86_400}&end={END_S}&step=3600"

@@ -26,7 +26,7 @@ _SHARED_PRE_CAMPAIGNS = 11
 """Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
 _EARLIER_LANE_SERVERS = 31
 
-LATEST = "0.13.0"
+LATEST = "0.14.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -36,6 +36,8 @@ def behaviour_corrections(
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
+    if is_before(version, "0.14.0") and _may_reuse_a_formula_bound(simulated):
+        yield "the timeouts of a formula, which no longer depend on earlier trials"
     if is_before(version, "0.13.0"):
         yield from _corrections_of_0_13(simulated)
     if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
@@ -100,6 +102,21 @@ def _corrections_of_0_5(simulated: Scenario, metric: str) -> Iterator[str]:
     can_fail = has_faults or outlasts_election or simulated.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _may_reuse_a_formula_bound(simulated: Simulated) -> bool:
+    """Whether a follower's timer could start with the lower bound of another backoff or range."""
+    timeouts = simulated.timeouts
+    protocol = simulated.protocol
+    if not timeouts.formula:
+        return False
+    if timeouts.first_ms is None and not timeouts.fast_forward_ms:
+        return False
+    if timeouts.tick_ms or any(timeouts.poll_ms) or simulated.node.drift_ppm:
+        return False
+    gives_up = protocol.on_rejection == "follower" or protocol.wait_for != "quorum"
+    # In a sweep, the first leader could keep its bound from the previous point.
+    return gives_up or simulated.scenario.kind == "steady"
 
 
 def _may_delay_takeover(simulated: Simulated) -> bool:

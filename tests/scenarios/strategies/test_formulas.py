@@ -6,6 +6,7 @@ import math
 import random
 import re
 
+import numpy as np
 import pytest
 from hypothesis import assume, given, settings, strategies as st
 
@@ -13,6 +14,9 @@ import raftfast
 from raftfast import InputError, Scenario, Spec
 from raftfast.core.protocol.formula import Formula
 from raftfast.core.protocol.formula_bounds import FormulaBounds
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.strategies import formulas
 from tests.support.command import raftfast as command
 from tests.support.examples import examples
@@ -112,6 +116,59 @@ def test_no_timeout_lies_below_the_bound_of_its_formula(expression, rng):
 def test_deferred_draws_change_nothing(keys, formula):
     eager = raftfast.run(keys, 300, strategy=f"{formula} + 0 * now_ms")
     assert raftfast.run(keys, 300, strategy=formula).digest == eager.digest
+
+
+FIRST_TIMEOUTS = [{"timeouts.fast_forward_ms": 100}, {"timeouts.first_ms": [100, 200]}]
+CUT_LEADERS = {
+    "preset": "paper",
+    "scenario.kind": "steady",
+    "stop.duration_ms": 3000,
+    "scenario.event": [
+        {"do": "isolate", "who": "leader", "every_ms": 150, "for_ms": {"uniform": [0, 900]}}
+    ],
+}
+BACKOFF = "uniform_ms * (1 + lost)"
+
+
+@pytest.mark.parametrize("first", FIRST_TIMEOUTS)
+@pytest.mark.parametrize("denial", [{"wait_for": "higher"}, {"on_rejection": "follower"}])
+def test_the_backoff_of_a_denied_server_does_not_delay_it_in_the_next_trial(first, denial):
+    scenario = Scenario.of(CUT_LEADERS, strategy=BACKOFF, election_ms=[150, 170], **first, **denial)
+    eager = raftfast.run(scenario, 20, strategy=f"{BACKOFF} + 0 * now_ms")
+    assert raftfast.run(scenario, 20).digest == eager.digest
+    assert any(behaviour_corrections(scenario, "0.13.0"))
+    assert not any(behaviour_corrections(scenario, "0.14.0"))
+
+
+@pytest.mark.parametrize("first", FIRST_TIMEOUTS)
+def test_the_range_of_one_point_does_not_delay_a_server_at_the_next_point(first):
+    long, short = (
+        Scenario.of(CUT_LEADERS, strategy=BACKOFF, election_ms=range_ms, **first)
+        for range_ms in ([300, 600], [150, 300])
+    )
+    expected, _ = Worker(engine_config(short), raftfast.backend).run(1, 2, 20)
+    reused = Worker(engine_config(long), raftfast.backend)
+    reused.run(1, 0, 1)
+    reused.reconfigure(engine_config(short))
+    assert np.array_equal(reused.run(1, 2, 20)[0], expected)
+    assert any(behaviour_corrections(short, "0.13.0"))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"strategy": "uniform"},
+        {"fast_forward_ms": 0},
+        {"tick_ms": 10},
+        {"poll_ms": 10},
+        {"drift_ppm": 100},
+        {"kind": "cold-start"},
+    ],
+    ids=str,
+)
+def test_the_correction_of_these_delays_concerns_no_other_scenario(change):
+    keys = {"strategy": BACKOFF, "fast_forward_ms": 100} | change
+    assert not any(behaviour_corrections(Scenario.of(CUT_LEADERS, **keys), "0.13.0"))
 
 
 def test_timeouts_are_rounded_up_to_ticks():

@@ -50,6 +50,18 @@ def test_an_absolute_limit_is_decided_by_the_bound(threshold, code):
     assert verdict.exit_code == code
 
 
+def collapsed_cluster(trials, **options):
+    keys = {"n": trials, "nodes": 3, "kind": "steady", "duration": 15_000}
+    raftfast.check("etcd", save="b.json", **keys)
+    return raftfast.check("etcd", against="b.json", allow_changed=True, loss=1, **keys, **options)
+
+
+@pytest.mark.slow
+def test_the_availability_of_a_collapsed_cluster_is_not_negative():
+    values = {result.metric: result.value for result in collapsed_cluster(2).results}
+    assert values["rate.availability"] == 0
+
+
 @pytest.mark.sampled
 @pytest.mark.parametrize("metric", ["p99", "unavailable.p99", "mean", "over_1s", "terms.p99"])
 @pytest.mark.parametrize(("loss", "limit_ms"), [(0.7, 400), (0.0, 60_000)])

@@ -57,6 +57,12 @@ def collapsed_cluster(trials, **options):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("trials", "code"), [(1, 4), (2, 4), (3, 3), (4, 3)])
+def test_no_number_of_trials_lets_a_collapsed_cluster_pass_a_strict_check(trials, code):
+    assert collapsed_cluster(trials, strict=True).exit_code == code
+
+
+@pytest.mark.slow
 def test_the_availability_of_a_collapsed_cluster_is_not_negative():
     values = {result.metric: result.value for result in collapsed_cluster(2).results}
     assert values["rate.availability"] == 0

@@ -432,6 +432,21 @@ def test_a_short_run_shows_no_bar() -> None:
     assert reporter.bar is None
 
 
+@pytest.mark.parametrize("width", [40, 80])
+def test_a_narrow_terminal_cuts_nothing_off_the_progress(width, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("COLUMNS", str(width))
+    now_s = 0.0
+    reporter = Reporter(
+        300_000_000, is_bar=True, short=True, clock=lambda: now_s, context="100 of 1,000 points"
+    )
+    reporter(0, 300_000_000)
+    now_s = 3.0
+    reporter(30_000_000, 300_000_000)
+    reporter.bar.console.print(reporter.bar)
+    reporter.close(finished=True)
+    assert "27 s left" in " ".join(capsys.readouterr().err.split())
+
+
 @pytest.mark.slow
 def test_the_interpreted_backend_can_be_interrupted() -> None:
     terminal = _Terminal(

@@ -3,9 +3,11 @@
 import re
 
 # If the first function had a frame pointer, GCC would leave that register unused in all functions.
+# GCC 12 emits vzeroupper only with expensive-optimizations. Without that instruction, AVX code
+# makes all later SSE code in its thread slower, including the event loop.
 _HEAD = """\
 #if defined(__GNUC__) && !defined(__clang__)
-#define GLUE __attribute__((__optimize__("O0", "omit-frame-pointer")))
+#define GLUE __attribute__((__optimize__("O0", "omit-frame-pointer", "expensive-optimizations")))
 #else
 #define GLUE
 #endif

@@ -1,6 +1,9 @@
 """The edits of Cython's output match it, and leave the code of a trial alone."""
 
+import platform
 import re
+import shutil
+import subprocess
 
 import pytest
 
@@ -52,3 +55,18 @@ def test_other_output_stays_as_it_is(code):
 
 def test_the_entry_of_an_inlined_method_is_removed():
     assert "mix" not in with_cheaper_glue(ENTRY)
+
+
+@pytest.mark.skipif(
+    platform.machine() != "x86_64" or not shutil.which("cc"), reason="needs a compiler for x86-64"
+)
+def test_glue_clears_the_vector_registers_before_it_returns():
+    code = with_cheaper_glue(
+        "typedef long long vector __attribute__((vector_size(32)));\n"
+        "static void Lanes__init__(vector *self) { *self += 1; }\n"
+        "void *slot = Lanes__init__;\n"
+    )
+    assert "static GLUE void" in code
+    command = ["cc", "-O2", "-mavx2", "-S", "-x", "c", "-", "-o", "-"]
+    assembly = subprocess.run(command, input=code, capture_output=True, text=True, check=True)
+    assert "vzeroupper" in assembly.stdout

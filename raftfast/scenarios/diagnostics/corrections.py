@@ -115,8 +115,9 @@ def _may_reuse_a_formula_bound(simulated: Simulated) -> bool:
     if timeouts.tick_ms or any(timeouts.poll_ms) or simulated.node.drift_ppm:
         return False
     gives_up = protocol.on_rejection == "follower" or protocol.wait_for != "quorum"
+    has_rules = timeouts.code is not None and timeouts.code.has_rules
     # In a sweep, the first leader could keep its bound from the previous point.
-    return gives_up or simulated.scenario.kind == "steady"
+    return gives_up or has_rules or simulated.scenario.kind == "steady"
 
 
 def _may_delay_takeover(simulated: Simulated) -> bool:

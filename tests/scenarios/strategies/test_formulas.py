@@ -20,6 +20,7 @@ from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.strategies import formulas
 from tests.support.command import raftfast as command
 from tests.support.examples import examples
+from tests.support.rules import FollowerOnRejection
 
 ROUGH = {"network.loss": 0.3, "stop.limit_ms": 4000}
 STALLS = {
@@ -131,11 +132,17 @@ BACKOFF = "uniform_ms * (1 + lost)"
 
 
 @pytest.mark.parametrize("first", FIRST_TIMEOUTS)
-@pytest.mark.parametrize("denial", [{"wait_for": "higher"}, {"on_rejection": "follower"}])
+@pytest.mark.parametrize(
+    "denial",
+    [{"wait_for": "higher"}, {"on_rejection": "follower"}, {"strategy": FollowerOnRejection}],
+)
 def test_the_backoff_of_a_denied_server_does_not_delay_it_in_the_next_trial(first, denial):
-    scenario = Scenario.of(CUT_LEADERS, strategy=BACKOFF, election_ms=[150, 170], **first, **denial)
-    eager = raftfast.run(scenario, 20, strategy=f"{BACKOFF} + 0 * now_ms")
-    assert raftfast.run(scenario, 20).digest == eager.digest
+    keys = {"kind": "cold-start", "stop.on": "duration", "election_ms": [150, 170]}
+    scenario, eager = (
+        Scenario.of(CUT_LEADERS, formula=formula, **keys, **first, **denial)
+        for formula in (BACKOFF, f"{BACKOFF} + 0 * now_ms")
+    )
+    assert raftfast.run(scenario, 20).digest == raftfast.run(eager, 20).digest
     assert any(behaviour_corrections(scenario, "0.13.0"))
     assert not any(behaviour_corrections(scenario, "0.14.0"))
 

@@ -45,7 +45,7 @@ def test_a_merge_with_a_later_shard_warns(old):
 
 
 def corrections(scenario):
-    return list(behaviour_corrections(scenario, "0.9.0"))
+    return list(behaviour_corrections(scenario, "0.9.0", "campaigns"))
 
 
 def test_only_scripts_whose_events_can_meet_are_flagged():

@@ -38,6 +38,9 @@ def behaviour_corrections(
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
     if is_before(version, "0.14.0") and _may_reuse_a_formula_bound(simulated):
         yield "the timeouts of a formula, which no longer depend on earlier trials"
+    # This correction moves few timers, each by less than a tick, so it explains no other breach.
+    if is_before(version, "0.14.0") and metric == "digest" and _pauses_ticks(simulated):
+        yield "timers that expire during a pause, which now always wait until the server resumes"
     if is_before(version, "0.13.0"):
         yield from _corrections_of_0_13(simulated)
     if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
@@ -118,6 +121,11 @@ def _may_reuse_a_formula_bound(simulated: Simulated) -> bool:
     has_rules = timeouts.code is not None and timeouts.code.has_rules
     # In a sweep, the first leader could keep its bound from the previous point.
     return gives_up or has_rules or simulated.scenario.kind == "steady"
+
+
+def _pauses_ticks(simulated: Simulated) -> bool:
+    pauses = any(event.do == "pause" for event in simulated.scenario.event)
+    return pauses and simulated.timeouts.tick_ms > 0
 
 
 def _may_delay_takeover(simulated: Simulated) -> bool:

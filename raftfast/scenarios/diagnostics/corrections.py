@@ -38,7 +38,7 @@ def behaviour_corrections(
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
     if is_before(version, "0.14.0") and _may_reuse_a_formula_bound(simulated):
         yield "the timeouts of a formula, which no longer depend on earlier trials"
-    # This correction moves few timers, each by less than a tick, so it explains no other breach.
+    # This correction moves too few timers to excuse a breach of another metric.
     if is_before(version, "0.14.0") and metric == "digest" and _pauses_ticks(simulated):
         yield "timers that expire during a pause, which now always wait until the server resumes"
     if is_before(version, "0.13.0"):

@@ -91,9 +91,10 @@ def _code_hash(name: str, content: bytes) -> str:
                 return True
         return False
 
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
-            node.body = [statement for statement in node.body if not is_docstring(statement)]
+    scopes: list[ast.Module | ast.ClassDef | ast.FunctionDef] = [tree]
+    for scope in scopes:
+        scope.body = [statement for statement in scope.body if not is_docstring(statement)]
+        scopes += [x for x in scope.body if isinstance(x, ast.ClassDef | ast.FunctionDef)]
     return _hash(ast.dump(tree).encode())
 
 

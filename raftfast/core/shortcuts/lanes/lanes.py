@@ -172,7 +172,7 @@ class Lanes:
                 # common case.
                 self.election.play(1, entries)
             else:
-                self.election.play(competitors, entries >> ROW_BITS)
+                self.retry(competitors, entries)
             self.write_rows(rows, competitors == 1 and at + WIDTH <= count)
             store_lanes(self.waiting, at, self.with_new_competitors(entries, competitors))
             at += WIDTH
@@ -182,6 +182,10 @@ class Lanes:
             self.deferred[size] = entry
             size += entry != NONE
         self.deferred_size = size
+
+    def retry(self, competitors: int, entries: Ints) -> None:
+        # Two copies of `play` compile faster in two functions than in one.
+        self.election.play(competitors, entries >> ROW_BITS)
 
     @inline
     def with_new_competitors(self, entries: Ints, competitors: int) -> Ints:

@@ -13,19 +13,20 @@ _HEAD = """\
 #endif
 """
 # Constructors, wrappers, type slots and the module's set-up do little but call Python's C API.
-_PREFIXES = ("pw", "tp", "getprop", "pymod", "array", "memview")
+_PREFIXES = ("pw", "tp", "getprop", "pymod", "array", "memview", "memslice")
+_SET_UP = r"__Pyx_(?:modinit|Init|Import|PyType_Ready|SetVtable|setup_reduce)\w*"
 # Each new simulator creates and frees many memory views, but never slices, copies or prints them.
 _MEMORY_VIEWS = r"__pyx_memoryview_(?!\w*(?:cinit|dealloc|new))\w+"
-_NAMES = [r"\w+__init__", r"__Pyx_modinit_\w+", _MEMORY_VIEWS]
+_NAMES = [r"\w+__init__", _SET_UP, _MEMORY_VIEWS, r"__pyx_pf_\w*(?:MemoryView|MemviewEnum)\w+"]
 _NAMES += [rf"__pyx_{kind}_\w+" for kind in _PREFIXES]
 _GLUE = re.compile(rf"(?m)^static (?!CYTHON_INLINE)(?=[\w *]*\b(?:{'|'.join(_NAMES)})\()")
-# Cython lists all C methods in tables, but calls those of a final class directly. The entry of an
-# inlined method would only make the compiler keep a copy that never runs.
-_INLINED_ENTRY = re.compile(r"(?m)^  __pyx_vtable_\w+\.(\w+) = \(inlined_.*;$")
+# Cython lists all C methods in tables, but calls those of a final class directly. An entry would
+# only make the compiler keep a copy of a method that it has inlined, or that nothing calls.
+_TABLE_ENTRY = re.compile(r"(?m)^  __pyx_vtable_\w+\.(\w+) = \(.*\)__pyx_f_\w+;$")
 
 
 def with_cheaper_glue(code: str) -> str:
     """Return equivalent C code. Whatever the patterns do not match only takes longer to compile."""
     indirect_calls = set(re.findall(r"[>.](\w+)\(", code))
-    code = _INLINED_ENTRY.sub(lambda entry: entry[0] if entry[1] in indirect_calls else "", code)
+    code = _TABLE_ENTRY.sub(lambda entry: entry[0] if entry[1] in indirect_calls else "", code)
     return _HEAD + _GLUE.sub("static GLUE ", code)

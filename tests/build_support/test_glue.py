@@ -25,8 +25,8 @@ def test_each_pattern_matches_and_marks_nothing_that_a_trial_runs(tmp_path, monk
     original = (tmp_path / "simulator.c").read_text("utf-8")
     edited = with_cheaper_glue(original)
 
-    assert glue._INLINED_ENTRY.search(original)
-    assert not re.search(r"(?m)^  __pyx_vtable_.*inlined_", edited)
+    assert glue._TABLE_ENTRY.search(original)
+    assert not re.search(r"(?m)^  __pyx_vtable_.*__pyx_f_9simulator_", edited)
     definitions = DEFINITION.findall(edited)
     marked = {name for result, name, _ in definitions if "GLUE" in result}
     for pattern in glue._NAMES:
@@ -46,6 +46,7 @@ def test_each_pattern_matches_and_marks_nothing_that_a_trial_runs(tmp_path, monk
     [
         pytest.param(ENTRY + "  self->__pyx_vtab->mix();\n", id="a call through the table"),
         pytest.param(ENTRY.replace("))", "))\n"), id="an entry on two lines"),
+        pytest.param(ENTRY.replace("_f_Rng", "_memoryview"), id="a class of Cython's own"),
         pytest.param("static void __pyx_method_Rng_mix(void) {}\n", id="an unknown prefix"),
     ],
 )
@@ -53,7 +54,7 @@ def test_other_output_stays_as_it_is(code):
     assert with_cheaper_glue(code) == with_cheaper_glue("") + code
 
 
-def test_the_entry_of_an_inlined_method_is_removed():
+def test_the_entry_of_a_method_that_is_called_directly_is_removed():
     assert "mix" not in with_cheaper_glue(ENTRY)
 
 

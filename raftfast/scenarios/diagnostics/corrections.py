@@ -183,7 +183,9 @@ def _loses_many_pre_votes(simulated: Simulated) -> bool:
 
 def _may_return_during_catch_up(simulated: Simulated) -> bool:
     events = simulated.scenario.event
-    can_end = len(events) > 1 or any(event.for_ms or event.every_ms for event in events)
+    has_other_events = len(events) > 1
+    ends_or_repeats = any(event.for_ms or event.every_ms for event in events)
+    can_end = has_other_events or ends_or_repeats
     return simulated.protocol.catch_up_ms > 0 and _silences_a_server(simulated) and can_end
 
 

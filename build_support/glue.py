@@ -13,20 +13,21 @@ _HEAD = """\
 #endif
 """
 # Constructors, wrappers, type slots and the module's set-up do little but call Python's C API.
-_PREFIXES = ("pw", "tp", "getprop", "pymod", "array", "memview", "memslice")
+_PREFIXES = ("pw", "tp", "getprop", "pymod", "array", "memview", "pf_15View", "pf___pyx")
 _SET_UP = r"__Pyx_(?:modinit|Init|Import|PyType_Ready|SetVtable|setup_reduce)\w*"
 # Each new simulator creates and frees many memory views, but never slices, copies or prints them.
 _MEMORY_VIEWS = r"__pyx_memoryview_(?!\w*(?:cinit|dealloc|new))\w+"
-_NAMES = [r"\w+__init__", _SET_UP, _MEMORY_VIEWS, r"__pyx_pf_\w*(?:MemoryView|MemviewEnum)\w+"]
-_NAMES += [rf"__pyx_{kind}_\w+" for kind in _PREFIXES]
+_NAMES = [r"\w+__init__", _SET_UP, _MEMORY_VIEWS, *(rf"__pyx_{kind}_\w+" for kind in _PREFIXES)]
 _GLUE = re.compile(rf"(?m)^static (?!CYTHON_INLINE)(?=[\w *]*\b(?:{'|'.join(_NAMES)})\()")
-# Cython lists all C methods in tables, but calls those of a final class directly. An entry would
-# only make the compiler keep a copy of a method that it has inlined, or that nothing calls.
-_TABLE_ENTRY = re.compile(r"(?m)^  __pyx_vtable_\w+\.(\w+) = \(.*\)__pyx_f_\w+;$")
 
 
 def with_cheaper_glue(code: str) -> str:
     """Return equivalent C code. Whatever the patterns do not match only takes longer to compile."""
-    indirect_calls = set(re.findall(r"[>.](\w+)\(", code))
-    code = _TABLE_ENTRY.sub(lambda entry: entry[0] if entry[1] in indirect_calls else "", code)
+    # Cython lists all C methods in tables, but calls those of a final class directly. An entry then
+    # only makes the compiler keep a copy of a method that it has inlined, or that nothing calls.
+    indirect_calls = "|".join(set(re.findall(r"[>.](\w+)\(", code)))
+    entry = rf"(?m)^  __pyx_vtable_\w+\.(?!(?:{indirect_calls}) )\w+ = "
+    code = re.sub(entry + r"\(inlined_.*;$", "", code)
+    # Without the other entries, Clang would inline far more, and take a third longer.
+    code = re.sub(entry + r".*\)__pyx_f_\w+;$", r"#if __clang__ || !__GNUC__\n\g<0>\n#endif", code)
     return _HEAD + _GLUE.sub("static GLUE ", code)

@@ -14,6 +14,7 @@ from tests.support.command import ROOT
 
 DEFINITION = re.compile(r"(?ms)^static ([^\n;(]*?)(\w+)\([^\n;]*\{$(.*?)^\}")
 ENTRY = "  __pyx_vtable_Rng.mix = (inlined_void (*)(void))__pyx_f_Rng_mix;\n"
+PLAIN_ENTRY = ENTRY.replace("inlined_void", "void")
 
 
 @pytest.mark.slow
@@ -25,8 +26,10 @@ def test_each_pattern_matches_and_marks_nothing_that_a_trial_runs(tmp_path, monk
     original = (tmp_path / "simulator.c").read_text("utf-8")
     edited = with_cheaper_glue(original)
 
-    assert glue._TABLE_ENTRY.search(original)
-    assert not re.search(r"(?m)^  __pyx_vtable_.*__pyx_f_9simulator_", edited)
+    assert re.search(r"(?m)^  __pyx_vtable_.*inlined_", original)
+    assert not re.search(r"(?m)^  __pyx_vtable_.*inlined_", edited)
+    before_entries = re.findall(r"(?m)^(.*)\n  __pyx_vtable_.*__pyx_f_9simulator_", edited)
+    assert {*before_entries} == {"#if __clang__ || !__GNUC__"}
     definitions = DEFINITION.findall(edited)
     marked = {name for result, name, _ in definitions if "GLUE" in result}
     for pattern in glue._NAMES:
@@ -46,7 +49,8 @@ def test_each_pattern_matches_and_marks_nothing_that_a_trial_runs(tmp_path, monk
     [
         pytest.param(ENTRY + "  self->__pyx_vtab->mix();\n", id="a call through the table"),
         pytest.param(ENTRY.replace("))", "))\n"), id="an entry on two lines"),
-        pytest.param(ENTRY.replace("_f_Rng", "_memoryview"), id="a class of Cython's own"),
+        pytest.param(PLAIN_ENTRY + "  self->__pyx_vtab->mix();\n", id="a call of a plain method"),
+        pytest.param(PLAIN_ENTRY.replace("_f_Rng", "_memoryview"), id="a class of Cython's own"),
         pytest.param("static void __pyx_method_Rng_mix(void) {}\n", id="an unknown prefix"),
     ],
 )
@@ -54,8 +58,19 @@ def test_other_output_stays_as_it_is(code):
     assert with_cheaper_glue(code) == with_cheaper_glue("") + code
 
 
-def test_the_entry_of_a_method_that_is_called_directly_is_removed():
+def test_the_entry_of_an_inlined_method_is_removed():
     assert "mix" not in with_cheaper_glue(ENTRY)
+
+
+@pytest.mark.parametrize("compiler", ["gcc", "clang"])
+def test_only_gcc_loses_the_entry_of_another_method(compiler):
+    if not shutil.which(compiler):
+        pytest.skip(f"needs {compiler}")
+    code = with_cheaper_glue(PLAIN_ENTRY) + "__clang_major__\n"
+    command = [compiler, "-E", "-x", "c", "-"]
+    output = subprocess.run(command, input=code, capture_output=True, text=True, check=True).stdout
+    is_clang = "__clang_major__" not in output  # On macOS, `gcc` is Clang.
+    assert (PLAIN_ENTRY in output) == is_clang
 
 
 @pytest.mark.skipif(

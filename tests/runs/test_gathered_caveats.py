@@ -62,6 +62,7 @@ BY_CONDITION = {
     "the cluster keeps running": ("redis-cluster", {"kind": "steady"}, {}),
     "servers restart without state": ("pysyncobj", {**event("crash"), "persistence": "none"}, {}),
     "timeouts are hardly random": ("logcabin", {"election": [500, 501]}, {"election": [500, 502]}),
+    "only check quorum or the lease is on": ("raft-rs", {"check_quorum": True}, {}),
 }
 for condition in CONDITIONS:
     row = BY_CONDITION[condition]
@@ -76,6 +77,25 @@ def gathered(name, keys, claim="trials"):
 def test_a_caveat_appears_once_and_only_where_it_is_true(name, affected, healthy, words):
     for keys, count in ((affected, 1), (healthy, 0)):
         assert sum(words in text for text in chain(*gathered(name, keys))) == count
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", preset.names())
+def test_a_preset_says_if_its_check_quorum_also_switches_the_lease(name):
+    def has_note(**keys):
+        return any("switches the voters' lease" in text for text in chain(*gathered(name, keys)))
+
+    families = ("cockroachdb", "dragonboat", "etcd-3", "k3s", "pd", "raft-rs", "rke2", "tikv")
+    is_coupled = name.startswith(families)
+    assert not has_note()
+    if is_coupled:
+        assert has_note(check_quorum=True, sticky="off")
+        assert has_note(check_quorum=False, sticky="min")
+        assert not has_note(check_quorum=True, sticky="min")
+        assert not has_note(check_quorum=False, sticky="off")
+        assert not has_note(check_quorum=False, sticky=3000)
+    else:
+        assert not has_note(check_quorum=True, sticky="off")
 
 
 @pytest.mark.parametrize(

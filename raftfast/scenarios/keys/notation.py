@@ -25,7 +25,7 @@ from raftfast._util.wording import round_as_typed
 from raftfast.errors import InputError
 from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS
 from raftfast.scenarios.strategies.named_strategies import is_parameter
-from raftfast.scenarios.values.distributions import FILE_KEYS, Distribution
+from raftfast.scenarios.values.distributions import FILE_KEYS, Distribution, as_written
 from raftfast.scenarios.values.value_types import Key, Range, convert, field_key, integer
 from .event_fields import key_shape
 from .range_parts import PART_KEYS
@@ -69,6 +69,8 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
 def _key_in_numbers(key: str, shape: Key, value: object) -> object:
     if isinstance(value, float):
         return integer(value) if takes_whole_numbers(key) else value
+    if shape.is_distribution and isinstance(value, Mapping):
+        value = as_written(value)
     if not _has_string(value):
         return value
     if not shape.is_distribution and _accepts(key, value):

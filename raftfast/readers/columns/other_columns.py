@@ -9,6 +9,7 @@ from statistics import fmean, pstdev
 
 from raftfast._util.error_messages import show
 from raftfast._util.units import TIMES_MS
+from raftfast._util.wording import joined
 from raftfast.readers.tables.cells import (
     EMPTY,
     STATISTIC,
@@ -40,6 +41,12 @@ _RANKS = {
     "proportion",
 }
 _MAYBE_COUNTS = {"n", "p", "q", "samples", "elections", "runs", "trials", "hits", "total", "num"}
+_EXTREME = re.compile(r"min|max", re.IGNORECASE)
+_STATISTIC_WORD = re.compile(
+    r"(?:(?<![A-Za-z])|(?<=[a-z])(?=[A-Z]))"  # A word begins, also in camelCase.
+    r"(?i:m(?:in|ax)(?:imum)?|mean|avg|average|med(?:ian)?|std?.?dev(?:iation)?|st?d"
+    r"|p\d\d+|\d\d(?:th)?.?(?:%|percentile))(?![a-z])"
+)
 _STARTS = re.compile(
     r"kill|crash|start|stop|begin|began|fault|fail|inject|before|t0", re.IGNORECASE
 )
@@ -153,6 +160,26 @@ def check_individual_times(
             remedy = "give a file with one row for each measurement"
             remedy += f", or confirm column {names[column]} with {option}" if option else ""
             table.report_ambiguity(f"{problem}; {remedy}", is_table and option is not None)
+
+
+def check_no_statistics(table: TextTable, names: Sequence[str], column: int) -> None:
+    """Raise InputError if several columns hold statistics of the time in `column`."""
+    statistics = []
+    for i, name in enumerate(names):
+        # A spreadsheet may have a mean beside only its first time.
+        is_filled = 2 * sum(is_number(row.cell(i)) for row in table.rows) > len(table.rows)
+        if _STATISTIC_WORD.search(name) and _subject(name) <= _subject(names[column]) and is_filled:
+            statistics.append(name)
+    # Beside a single time, "min" and "max" may be the range of the timeouts.
+    is_range = names[column] not in statistics and all(map(_EXTREME.search, statistics))
+    if len(statistics) > 1 and not is_range:
+        problem = f"has the statistics {joined(statistics)}, so its rows are not single elections"
+        remedy = "give a file with one row for each election, or choose a statistic with --column"
+        raise table.file.fail(f"{problem}; {remedy}")
+
+
+def _subject(heading: str) -> set[str]:
+    return set(split_words(_STATISTIC_WORD.sub(" ", heading))) - {"time", "in", *TIMES_MS}
 
 
 def _has_even_steps(

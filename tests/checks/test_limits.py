@@ -159,7 +159,7 @@ failed_rounds | alone          | 5      | 4     | rate.censored >= 5%
 run_count     | strict default | 3      | 2     | election_ms.min <= +15%
 run_spread    | strict default | 1.73   | 1.74  | election_ms.min <= +15%
 run_spread    | strict         | 1.99   | 2.00  | election_ms.min <= +100%
-run_spread    | strict         | 1.45   | 1.46  | election_ms.mean <= +5ms
+run_spread    | strict         | 1.33   | 1.34  | election_ms.mean <= +50%
 """
 """Each input is a function in support/gate_inputs.py, and `passes` and `fails` are its argument.
 
@@ -258,6 +258,24 @@ def test_strict_fails_at_the_first_input_that_could_hide_a_regression(gate, row)
     assert code == 4
     assert status != "breached"
     assert gate.run(fails) == (0, status)
+
+
+@pytest.mark.parametrize(
+    ("source", "size", "thresholds", "outcome"),
+    [
+        ("trials", "5", "election_ms.mean <= +900", (0, "ok")),
+        ("trials", "5", "election_ms.mean <= +2000%", (4, "ok")),
+        ("trials", "5", "election_ms.mean <= +20", (4, "undecided")),
+        ("trials", "5", "election_ms.mean <= +900, p50 <= +10%", (4, "ok")),
+        ("trials", "3", "election_ms.mean <= +5s", (0, "ok")),
+        ("trials", "2", "election_ms.mean <= +5s", (4, "ok")),
+        ("sample_size", "4", "election_ms.mean <= +5s", (0, "ok")),
+        ("run_spread", "1.46", "election_ms.mean <= +5ms", (0, "ok")),
+    ],
+)
+def test_an_amount_that_holds_does_not_make_a_check_incomplete(source, size, thresholds, outcome):
+    gate = Gate(Row(source, "strict", size, size, thresholds), {})
+    assert gate.run(size, "--strict") == outcome
 
 
 @pytest.mark.sampled

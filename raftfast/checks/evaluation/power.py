@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from raftfast.checks.result import CheckResult
+from raftfast.checks.result import RUNS, CheckResult
 from raftfast.checks.thresholds import (
     ALL,
     BREACHED,
     DIGEST,
+    OK,
     THROUGHPUT,
     UNCHECKED,
     UNDECIDED,
@@ -145,12 +146,24 @@ def is_too_small(results: Sequence[CheckResult], budget: AlarmBudget) -> bool:
         if result.metric == CHANGES and result.reference is not None:
             groups.append([result])
 
-    def can_show_doubling(group: Sequence[CheckResult]) -> bool:
-        return any(
+    def is_large_enough(group: Sequence[CheckResult]) -> bool:
+        return are_within_amounts(group) or any(
             result.could_show_doubling(budget.factor(result), budget.rank_level) for result in group
         )
 
-    return not all(can_show_doubling(group) for group in groups)
+    return not all(is_large_enough(group) for group in groups)
+
+
+def are_within_amounts(results: Sequence[CheckResult]) -> bool:
+    """Return whether all thresholds are like "<= +0.15" and hold, which excuses a doubling."""
+    for result in results:
+        threshold = result.threshold
+        adds_amount = threshold and threshold.of == "change" and threshold.high
+        # The spread of two trials says too little. Runs have their own minimum number.
+        has_spread = result.trials > 2 or result.counted == RUNS
+        if not (adds_amount and has_spread and result.status == OK):
+            return False
+    return True
 
 
 def hides_twofold_breach(result: CheckResult) -> bool:

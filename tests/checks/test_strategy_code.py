@@ -1,6 +1,8 @@
 """A check or a replay says if it runs other code than its baseline or its sweep did."""
 
+import json
 import re
+import shlex
 import subprocess
 import warnings
 from pathlib import Path
@@ -115,6 +117,40 @@ def test_both_commands_of_the_workflow_take_the_strategy_from_one_variable():
         ["/bin/sh", "-c", script], env={variable: MINE}, capture_output=True, text=True, check=True
     )
     assert done.stdout.count(MINE) == 2
+
+
+@pytest.mark.posix("sh")
+@pytest.mark.parametrize("path", ["mine.py", "my code.py"])
+def test_the_workflow_loads_the_code_that_the_check_file_names(path, capsys):
+    Path(path).write_text(SOURCE, "utf-8")
+    keys = ["-p", f"strategy={path}:mine", "-p", "trials=2"]
+    assert main(["init", "--check", "paper", *keys]) == main(["init", "--workflow"]) == 0
+    _, *save = shlex.split(capsys.readouterr().out.splitlines()[-1])
+    assert main(save) == 0
+
+    text = Path(".github/workflows/raftfast.yml").read_text("utf-8")
+    option = json.loads(re.search("STRATEGY_OPTION: (.*)", text)[1])
+    commands = re.findall(r"(?:run:|To update:) (raftfast check .*)", text)
+    script = "\n".join(f"printf '%s\\n' {command}" for command in commands)
+    script = script.replace("${{ env.STRATEGY_OPTION }}", option)  # GitHub does this.
+    words = subprocess.check_output(["/bin/sh", "-c", script], env={"STRATEGY_OPTION": option})
+    assert words.decode().count(f"\n--strategy\n{path}:mine\n") == 3
+
+
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ('[[scenario]]\n[[scenario]]\nstrategy = "a.py:A"', "a.py:A"),
+        ('[[scenario]]\n[scenario.timeouts]\nstrategy = "a.py"', "a.py"),
+        ('[[scenario]]\nstrategy = "slots"  # not "a.py:A"', ""),
+        ("scenario = 3", ""),
+        ("scenario = [3]", ""),
+        ("[[scenario]", ""),
+    ],
+)
+def test_the_code_of_a_check_file_is_found_without_running_it(text, code):
+    Path("raftfast.toml").write_text(text, "utf-8")
+    assert checklist.named_code("raftfast.toml") == code
 
 
 @pytest.mark.slow

@@ -118,6 +118,8 @@ def test_json_is_what_github_action_benchmark_reads(here: Folder) -> None:
     by = {row["name"]: row for row in document}
     assert len(by) == len(document)
     for row in document:
+        # The action's schema drops any further fields.
+        del row["status"], row["threshold"]
         assert {*row} <= {"name", "unit", "value", "range", "extra"}
         assert isinstance(row["value"], int | float)
         assert all(isinstance(row[key], str) for key in row if key != "value")
@@ -126,6 +128,29 @@ def test_json_is_what_github_action_benchmark_reads(here: Folder) -> None:
     assert by["steady: unavailability"]["value"] == 0
     assert by["lan: time"]["value"] > 0
     assert "lan: election_ms.p90" in by
+
+
+def _json_verdicts(text: str) -> dict[str, tuple[str | None, str | None]]:
+    return {row["name"]: (row["status"], row["threshold"]) for row in json.loads(text)}
+
+
+def test_each_json_entry_has_its_worst_status_and_that_threshold(here: Folder) -> None:
+    _slower(here, LAN + GATE + 'mean = ["<= 10s", "<= +5%"]\nthroughput = ">= -99%"\n')
+    verdicts = _json_verdicts(here.check(*SLOWER, "--format", "json").out)
+    assert verdicts["lan: election_ms.mean"] == ("breached", "<= +5%")
+    assert verdicts["lan: election_ms.p90"] == ("ok", "<= 10_000")
+    assert verdicts["lan: time"] == ("ok", ">= -99%")
+    assert verdicts["lan: election_ms.p99"] == (None, None)
+
+
+@pytest.mark.parametrize(
+    ("digest", "verdict"), [("equal", ("breached", "digest equal")), ("off", ("ok", "<= +90%"))]
+)
+def test_a_breach_without_a_json_entry_marks_the_first_entry(here: Folder, digest, verdict) -> None:
+    _slower(here, f'{LAN}[scenario.thresholds]\nmean = "<= +90%"\ndigest = "{digest}"\n')
+    first, *others = _json_verdicts(here.check(*SLOWER, "--format", "json").out).values()
+    assert first == verdict
+    assert set(others) == {(None, None)}
 
 
 def test_junit_has_a_case_per_threshold(here: Folder) -> None:

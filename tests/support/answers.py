@@ -91,13 +91,14 @@ def output_values(commands):
 
 
 def _with_csv_verdicts(charted, csv_text):
-    """The JSON of `check` is made for charts, so its verdicts are taken from the CSV."""
+    """The JSON of `check` has only the worst verdicts, so all are taken from the CSV."""
     results = []
     for row in csv.DictReader(io.StringIO(csv_text)):
         if row["metric"] != "throughput":
             results.append({name: _number(cell) for name, cell in row.items() if cell})
     charted = [row for row in charted if not row["name"].endswith(": time")]
     for row in charted:
+        del row["status"], row["threshold"]
         row["extra"] = [
             line for line in row["extra"].splitlines() if re.match(r"\S+: [\d>w]", line)
         ]

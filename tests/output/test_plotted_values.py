@@ -1,11 +1,14 @@
 """Plots draw their numbers in the right places and units. No figure is rendered here."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 import raftfast
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import read
 from raftfast.comparisons.prices import Price
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
@@ -64,6 +67,34 @@ def test_a_check_is_drawn_relative_to_its_baseline():
     (axes,) = checks.draw_check([passed, failed], "", "").axes
     assert labels(axes) == ["b: m (breached)", "a: m (ok)"]
     assert lines(axes)[1:5] == [[[12.5, 0], [37.5, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
+
+
+def breach(threshold="<= +10%", scenario="s", **values):
+    (parsed,) = read({"terms.mean": threshold}, None)["terms.mean"]
+    return CheckResult(scenario, "terms.mean", parsed, "breached", **values)
+
+
+@pytest.mark.parametrize(
+    ("result", "text"),
+    [
+        (breach(reference=0.0, value=2.0), "0 -> 2, threshold <= +10%"),
+        (breach("<= 1", value=2.0, ends=(2.0, 2.0)), "2, threshold <= 1"),
+        (breach(words="no trial had a leader"), "no trial had a leader"),
+    ],
+)
+def test_a_breach_without_a_percentage_is_written_in_its_row(result, text):
+    passed = replace(breach(reference=1.0, value=1.0), status="ok")
+    (axes,) = checks.draw_check([passed, result], "", "").axes
+    assert labels(axes) == ["s: terms.mean (breached)", "s: terms.mean (ok)"]
+    assert [(label.get_text(), label.get_position()[1]) for label in axes.texts] == [(text, 0)]
+
+
+def test_many_breaches_with_similar_names_all_get_their_own_label():
+    names = [f"a long name of a scenario, which has the number {i} in it" for i in range(30)]
+    results = [breach(scenario=name, reference=1.0, value=2.0) for name in names]
+    runs = [DrawnRuns(name, "breached", True, [[2], [3]], [2.5]) for name in names]
+    for figure in checks.draw_check(results, "", ""), checks.draw_runs(runs, ""):
+        assert len(set(labels(figure.axes[0]))) == len(names)
 
 
 def test_the_frontier_connects_non_dominated_scenarios_and_omits_far_slower_ones():

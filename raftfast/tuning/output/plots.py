@@ -19,6 +19,7 @@ from raftfast.output.plots.tooltips import explain
 from raftfast.output.plots.trade_off import RATE_MIN, RATE_MIN_NOTE, readout
 from raftfast.tuning.clusters.cluster_data import ClusterData
 from raftfast.tuning.recommendation import Option, Recommendation
+from .headline import describe_cause
 
 _MARGIN_S = 60
 
@@ -49,7 +50,9 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; thin line: 95 % interval"
     interval = advice.counted_per_month or ()
     lowest = min([*x, *interval])
-    figure = new_figure(title, facts + (RATE_MIN_NOTE if lowest <= RATE_MIN else ""))
+    if lowest <= RATE_MIN:
+        facts += RATE_MIN_NOTE
+    figure = new_figure(title, ". ".join([facts, *describe_cause(advice)]))
     axes = new_panels(figure)
     plain_log_axis(axes)
     axes.plot(x[:observed_count], y[:observed_count], color=COLOURS[0])

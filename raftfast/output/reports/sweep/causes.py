@@ -1,0 +1,83 @@
+"""The causes of the needless elections that decide a sweep's recommendation."""
+
+from __future__ import annotations
+
+from raftfast.output.reports.causes import cause_sentence, disk_assumption
+from raftfast.runs.long_run.causes import STALLS, Causes, find_causes
+from raftfast.runs.long_run.stability import assumed_stalls
+from raftfast.runs.long_run.stalls import scenario_stall_rates
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.values.distributions import is_unbounded
+from raftfast.scenarios.variations.shared_faults import without_fault
+from raftfast.sweeps.analysis.decision.cells import NEEDLESS
+from raftfast.sweeps.analysis.decision.problems import sampled_points
+from raftfast.sweeps.analysis.recommendation import SweepRecommendation
+from raftfast.sweeps.stall_metrics import stalling_scenario
+from .configuration_names import ConfigurationNames
+from .rejections import stability_assumptions
+
+
+class SweepCauses:
+    """The sentence on some `rows`, of which the last is the winner or the closest configuration."""
+
+    def __init__(self, names: ConfigurationNames, rows: list[int]) -> None:
+        self._recommendation = recommendation = names.recommendation
+        for row in rows:
+            self._causes = row_causes(recommendation, row)
+            if self._causes.main != (STALLS,):
+                break
+        self._where = f" with {names.configuration(row)}" if recommendation.has_choice else ""
+        self._disks = []
+        if recommendation.stalls is not None or recommendation.stable is not None:
+            # A stated max explains a rejection well enough, whereas an extrapolation does not.
+            faster = _assumed_disks(recommendation, rows[0])
+            self._disks = [cluster for cluster in faster if is_unbounded(cluster.node.persist_ms)]
+            self._disks += _assumed_disks(recommendation, rows[-1])
+        self._is_risk = bool(self._disks) or not recommendation.has_choice
+
+    def sentence(self) -> list[str]:
+        return cause_sentence(self._causes, self._where, self._disks)
+
+    def beside_recommendation(self) -> list[str]:
+        return self.sentence() if self._is_risk else []
+
+    def below_table(self) -> list[str]:
+        recommendation = self._recommendation
+        notes = stability_assumptions(recommendation) if STALLS in self._causes.names else []
+        if self._is_risk:
+            return notes
+        has_one_rate = recommendation.stalls is None and len(recommendation.unstable) == 1
+        return cause_sentence(self._causes, "" if has_one_rate else self._where, []) + notes
+
+
+def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenario]:
+    points = sampled_points(recommendation.problems.points(row))
+    clusters = (_running_cluster(recommendation, point) for point in points)
+    return list(filter(disk_assumption, clusters))
+
+
+def _running_cluster(recommendation: SweepRecommendation, point: int) -> Scenario:
+    spec = recommendation._runnable
+    if recommendation.stalls is None:
+        return without_fault(spec.scenario(point))
+    return stalling_scenario(recommendation.stalls, spec, point)
+
+
+def row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
+    """Return the causes of the rate that the report shows for a configuration."""
+    limits = [limit for limit in recommendation.limits if limit.constraint.column == NEEDLESS]
+    flaw = recommendation.unstable.get(row)
+    if flaw:
+        column = flaw.condition
+        per_month = flaw.stability.needless_per_month
+    elif limits or recommendation.by == NEEDLESS:
+        rates = (limits[0] if limits else recommendation).estimates.value[row]
+        column = int(rates.argmax())
+        per_month = rates[column]
+    else:
+        return Causes()
+    if not per_month > 0:  # The rate is nan if the point has no result.
+        return Causes()
+    cluster = _running_cluster(recommendation, int(recommendation.points[row, column]))
+    stalls = scenario_stall_rates(cluster) if recommendation.stalls else assumed_stalls(cluster)
+    return find_causes(cluster, [] if flaw and flaw.run else stalls, per_month)

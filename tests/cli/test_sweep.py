@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from raftfast import InputError
+from raftfast.scenarios.schema import KEYS
+from raftfast.sweeps.specs.axes import parse_list
 from tests.support.command import raftfast
 from tests.support.sweeps import TOML, contents
 
@@ -138,3 +141,19 @@ def test_invalid_sweep_commands_are_rejected_with_the_reason(
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith(f"raftfast: {message}")
     assert done.stderr.count("\n") == 1
+
+
+RANGE_KEYS = [key for key, shape in KEYS.items() if shape.is_range or shape.is_distribution]
+
+
+@pytest.mark.parametrize("key", RANGE_KEYS)
+def test_a_list_may_hold_one_range(key):
+    (alone,) = parse_list(f"{key}=400..800").columns
+    (longer,) = parse_list(f"{key}=400..800,500..1000").columns
+    assert list(alone) == list(longer[:1])
+
+
+@pytest.mark.parametrize("text", ["nodes=3..5", "election.low=150..200", "latency=1..5:2"])
+def test_a_range_of_points_in_a_list_is_refused(text):
+    with pytest.raises(InputError, match=f"write -P {text}"):
+        parse_list(text)

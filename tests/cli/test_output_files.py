@@ -13,6 +13,7 @@ import pytest
 import raftfast
 from raftfast.cli import raftfast as group
 from raftfast.cli.option_types import OUTPUT
+from tests.released.test_released import unpack
 from tests.support.command import raftfast as command
 from tests.support.fake_system import write_system
 
@@ -154,3 +155,38 @@ def test_a_failed_check_keeps_the_baseline_that_it_was_compared_with(folder):
     assert not raftfast.check(measured="slow.csv", against="base.json", save="new.json")
     assert raftfast.check(measured="times.csv", against="new.json", save="new.json")
     assert (folder / "new.json").read_bytes() == before[folder / "base.json"]
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("release", ["cb37d80", "517e820"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "sweep stalls.db -s 99",
+        "sweep stalls.db -p nodes=3",
+        "sweep stalls.db -n 400 --stalls 2/day --stall-ms 50..400",
+        "sweep stalls.db -n 400 --scheduler localhost:1",
+        "sweep stalls.db -n 400 --metrics typo",
+        "sweep stalls.db -n 400 --plot missing/plot.svg",
+        "sweep stalls.db -o new.db --scheduler localhost:1",
+        "sweep paper -L nodes=3,5 -o stalls.db",
+        "merge stalls.db r.db",
+        "merge r.db stalls.db",
+    ],
+)
+def test_a_refused_command_does_not_convert_or_touch_a_results_file(folder, release, line):
+    unpack(release, "stalls.db")
+    before = contents(folder)
+    assert command(*line.split(), cwd=folder).returncode == 2
+    assert contents(folder) == before
+
+
+def test_merge_refuses_different_stalls_before_it_writes(folder, rough_rates):
+    for shard in 1, 2:
+        stalls = (shard, (50, 400))
+        raftfast.sweep("r.db", f"{shard}.db", shard=(shard, 2), stalls=stalls).close()
+    before = contents(folder)
+    for line in "merge new.db 1.db 2.db", "merge 1.db 2.db":
+        done = command(*line.split(), cwd=folder)
+        assert "2.db: has different stalls or crashes than 1.db" in done.stderr
+    assert contents(folder) == before

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from raftfast._util.command_lines import command_line
 from raftfast._util.printable import as_argument
-from raftfast.cli.invocation import repeat
+from raftfast._util.units import ambiguous, int_if_whole
+from raftfast.cli.invocation import is_given, repeat
 from raftfast.output.reports.descriptions import with_option
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.strategies.named_strategies import without_hash
@@ -23,8 +25,9 @@ def new_sweep_advice(
     """Say how to repeat the sweep in a results file with the options of the current command."""
     with SweepResult.open(path) as stored:
         parts = stored.spec.parts
-        has_stalls = bool(stored._store.meta.stalls())
-    if has_stalls or not _is_command_known(parts):
+        has_samples = stored.has_samples
+        stalls = stored._store.meta.stalls()
+    if not _is_command_known(parts):
         return "repeat the original sweep with your changes and another -o file"
 
     changed_keys = {whole_key(axis.keys[0]) for axis in axes}
@@ -37,9 +40,12 @@ def new_sweep_advice(
         words.append(as_argument(parts.base.source))
     words += _unchanged_keys(parts, changed_keys)
     words += repeat()[3:]  # The first words are `raftfast sweep PATH`.
-    for option, value in _stored_options(parts).items():
-        if value and option not in words:
+    options = _stored_options(parts, changed_keys) | _stall_options(stalls)
+    for option, value in options.items():
+        if value is not None and option not in words:
             words += [option, str(value)]
+    if has_samples or is_given("samples"):
+        words.append("--samples")
     words = with_option(words, "-o", _unused_name(path))
     return f"for a new sweep, run raftfast sweep {command_line(words)}"
 
@@ -67,11 +73,38 @@ def _unchanged_keys(parts: SpecParts, changed_keys: set[str]) -> list[str]:
     return words
 
 
-def _stored_options(parts: SpecParts) -> dict[str, object]:
+def _stored_options(parts: SpecParts, changed_keys: set[str]) -> dict[str, object]:
     base = parts.base
     has_sweep_file = base.source and not base.is_scenario
     preset = None if has_sweep_file else base.sources.preset  # A sweep file names its own preset.
-    return {"--preset": preset, "--scenario": base.sources.under, "-n": parts.trials}
+    options: dict[str, object] = {"--preset": preset, "--scenario": base.sources.under}
+    if "trials" not in changed_keys:
+        options["-n"] = parts.trials
+    seed_is_default = parts.seed == 1 and not base.source  # A file may state another seed.
+    seed_varies = any("seed" in axis.keys for axis in parts.axes)
+    if not (seed_is_default or seed_varies or "seed" in changed_keys):
+        options["-s"] = parts.seed
+    return options
+
+
+def _stall_options(stalls: Mapping[str, Any] | None) -> dict[str, object]:
+    if stalls is None:
+        return {}
+    options: dict[str, object] = {"--stalls": "own"}
+    if stalls["for_ms"]:
+        options["--stalls"] = _rate(stalls["per_day"], "day")
+    if stalls["per_day"] and not is_given("stalls"):
+        options["--stall-ms"] = as_typed("stall_ms", stalls["for_ms"])
+    if stalls["crashes"] != 1:
+        options["--crashes"] = _rate(stalls["crashes"], "month")
+    return options
+
+
+def _rate(count: float, period: str) -> str:
+    number = str(int_if_whole(count))
+    if ambiguous(number):  # 1.125 could mean 1125, but 1.1250 cannot.
+        number += "0"
+    return f"{number}/{period}"
 
 
 def _unused_name(path: str) -> str:

@@ -1,0 +1,103 @@
+"""Makes the months that `tune` and `rank` save affordable for a plain run.
+
+A plain run simulates the clients' writes, which can take a thousand times as long as the stalls.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from raftfast._util.limits import ns
+from raftfast._util.wording import counted, time
+from raftfast.errors import RaftfastError
+from raftfast.scenarios.scenario import Scenario
+from .cluster import measure_cluster
+from .spikes import FIRST_HEARTBEATS, GROWTH, SteadyTrials
+from .stalls import has_slow_writes, scenario_stall_rates
+
+_CHANGE_MAX = 0.1
+EVENTS_MAX = 1e8
+"""The budget of a saved scenario with writes, which takes the compiled engine about 15 s."""
+_PILOT_EVENTS = 1e5  # This many events outweigh the start of a trial.
+_TRIALS_MIN = 10  # With fewer trials, an interval or a check would say almost nothing.
+
+
+class SavedScenario(NamedTuple):
+    """A scenario, and the lines of a TOML comment on how it differs from the original."""
+
+    scenario: Scenario
+    comment: list[str]
+
+
+def for_saving(
+    scenario: Scenario, crashes_per_month: float, advice: Mapping[str, Any] | None = None
+) -> SavedScenario:
+    """Leave out writes that hardly matter, or else shorten the run.
+
+    `advice` holds the settings with which the user is told to run the file.
+    """
+    writes_per_s = scenario.scenario.writes_per_s
+    if not writes_per_s:
+        return SavedScenario(scenario, [])
+    advised = scenario.replace(**(advice or {}))
+    clusters = dict.fromkeys([scenario, advised])
+    if any(_needs_writes(cluster, crashes_per_month) for cluster in clusters):
+        return _shortened(scenario, advised)
+    settings = "these settings" if len(clusters) == 1 else "these and the recommended settings"
+    comment = [
+        f"# The clients' writes (writes_per_s = {writes_per_s:g}) are left out, because they are "
+        "slow to simulate.",
+        f"# With {settings}, they change the failover and the needless elections by under "
+        f"{100 * _CHANGE_MAX:g} %.",
+    ]
+    return SavedScenario(scenario.replace(writes_per_s=0), comment)
+
+
+def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
+    """Return whether writes may depose the leader, or protect it by restarting the timers."""
+    stalls_disks = any(event.do == "disk-stall" for event in cluster.scenario.event)
+    if stalls_disks or has_slow_writes(cluster):
+        return True
+    stalls: Any = "own" if scenario_stall_rates(cluster) else (0, 0)
+    try:
+        kept = measure_cluster(cluster, stalls, crashes_per_month).expectation
+        idle = cluster.replace(writes_per_s=0)
+        dropped = measure_cluster(idle, stalls, crashes_per_month).expectation
+    except RaftfastError:  # The effect of the writes is unknown.
+        return True
+    changes_rate = _differs(kept.needless_per_month, dropped.needless_per_month)
+    return changes_rate or _differs(kept.failover_ms, dropped.failover_ms)
+
+
+def _differs(original: float, changed: float) -> bool:
+    return abs(changed - original) > _CHANGE_MAX * original
+
+
+def _shortened(scenario: Scenario, advised: Scenario) -> SavedScenario:
+    """Reduce the number of trials to fit the budget, and then their duration."""
+    duration_ms = scenario.stop.horizon_ms
+    affordable_ms = EVENTS_MAX / max(_events_per_ms(scenario), _events_per_ms(advised))
+    trials = max(math.floor(affordable_ms / duration_ms), _TRIALS_MIN)
+    if trials >= scenario.trials:
+        return SavedScenario(scenario, [])
+    duration_ms = min(duration_ms, math.ceil(affordable_ms / trials))
+    keys = {"trials": trials, "stop.duration_ms": duration_ms, "stop.limit_ms": duration_ms}
+    comment = [
+        "# The clients' writes affect the results, but are slow to simulate.",
+        f"# This file therefore has only {counted(trials, 'trial')} of {time(duration_ms)}, "
+        "which can miss rare elections.",
+    ]
+    return SavedScenario(scenario.replace(**keys), comment)
+
+
+def _events_per_ms(scenario: Scenario) -> float:
+    trials = SteadyTrials(scenario)
+    duration_ms = FIRST_HEARTBEATS * scenario.timeouts.heartbeat_ms
+    while True:
+        _, events = trials.run(0, ns(duration_ms))
+        events *= trials.event_weight
+        if events >= _PILOT_EVENTS or duration_ms >= scenario.stop.horizon_ms:
+            return events / duration_ms
+        duration_ms = min(GROWTH * duration_ms, scenario.stop.horizon_ms)

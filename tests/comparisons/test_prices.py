@@ -149,7 +149,7 @@ def test_small_differences_do_not_add_up_to_a_defeat():
 @pytest.mark.parametrize(
     ("words", "warning"),
     [
-        (["paper", "--strategy", "0.5*uniform_ms"], "The median time"),
+        (["paper", "--strategy", "0.5*uniform_ms"], "campaigns sooner than"),
         (["paper", "--strategy", "uniform_ms / 3"], "heartbeats come only every 75 ms"),
         (["etcd-3.5", "--strategy", "300 + 300*u"], "voters deny their requests for 1 s"),
         (["etcd-3.5", "--strategy", "uniform_ms + lost"], None),
@@ -158,8 +158,35 @@ def test_small_differences_do_not_add_up_to_a_defeat():
 def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
     done = run_command("compare", *words, "-n", "200")
     text = " ".join((done.stderr + done.stdout).split())
-    assert ("Campaigning sooner" in text) == (warning is not None)
+    assert ("campaigns sooner" in text) == (warning is not None)
     assert warning in text if warning else "followers can time out" not in text
+
+
+HASTY = "hasty=100+12*((server+term)%nodes)+3*u"
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    ("strategies", "options", "warns"),
+    [
+        (["uniform", HASTY], "", True),
+        ([HASTY, "uniform"], "", True),
+        (["uniform", HASTY], "--metrics all", True),
+        (["uniform", HASTY], "--format md", True),
+        (["uniform", HASTY], "--stalls 0/day", True),
+        (["uniform", "slots", HASTY], "", True),
+        (["uniform", HASTY], "--stalls 10/day --stall-ms 20..150", False),
+        # This strategy campaigns sooner, but its split votes make it lose.
+        (["uniform", "hasty=120+u"], "", False),
+    ],
+)
+def test_compare_warns_once_of_a_winner_that_campaigns_sooner(
+    strategies, options, warns, rough_rates
+):
+    words = [f"--strategy={strategy}" for strategy in strategies] + options.split()
+    text = " ".join(run_command("compare", "paper", *words, "-n", "500").stdout.split())
+    assert text.count("campaigns sooner") == text.count("raftfast rank") == warns
+    assert ("hasty campaigns sooner than uniform" in text) == warns
 
 
 def test_the_most_available_strategy_comes_first():

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from .command import ROOT, environment, raftfast as run
+from .next_steps import follow
 from .rough import roughen
 
 SAMPLE = ROOT / "raftfast/clusters/sample"
@@ -49,6 +50,7 @@ class Session:
                             roughen(patch)
                         done = run(*chain(*files), cwd=Path())
                     assert done.returncode == 0, (line, done.stderr)
+                    follow(done, Path())
         elif language in ("console", "pycon"):
             _, *parts = INPUT.split(body)
             updated = "".join(
@@ -76,6 +78,7 @@ def _output_of_command(line: str) -> str:
         # Run it in this process, which saves 0.3 s of imports.
         command, is_redirected, rest = command.partition(" > ")
         done = run(*shlex.split(command)[1:], cwd=Path())
+        follow(done, Path())
         if is_redirected:  # The shell gets a stand-in with the same output and exit code.
             stand_in = f"cat; printf %s {shlex.quote(done.stderr)} >&2; exit {done.returncode}"
             output, line = done.stdout, f"({stand_in}) > {rest}"

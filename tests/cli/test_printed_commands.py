@@ -1,0 +1,39 @@
+"""The commands that raftfast prints as a next step succeed, and end soon.
+
+tests/project/test_docs.py does the same for every command in the README and the guides.
+"""
+
+import shlex
+
+import pytest
+
+from tests.conftest import HAS_COMPILED
+from tests.support.next_steps import follow, run_within_budget
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not HAS_COMPILED, reason="simulates millions of events"),
+    pytest.mark.usefixtures("rough_rates"),
+]
+
+WRITES = "-p persist_ms={p50=1,p99=15} -p writes_per_s=20"
+SEQUENCES = {
+    "init etcd -p nodes=3": ["run"],
+    "init --check": ["check", "check"],
+    "init --workflow": ["init", "check"],
+    "tune --demo --save c.toml; init --check c.toml -o raftfast.toml": ["run", "check", "check"],
+    f"rank etcd {WRITES} --strategy uniform --fixed-parameters --no-verify -n 300 --save best.toml;"
+    " init best.toml -o c.toml": ["run"],
+    "sweep etcd -L election-timeout=600,2500 -n 300 --stalls 1/day --stall-ms 200..1500 -o a.db": [
+        "sweep"
+    ],
+}
+"""Commands that are separated by semicolons, and the subcommands of the steps that they print."""
+
+
+@pytest.mark.parametrize("commands", SEQUENCES)
+def test_the_printed_next_steps_work(commands, tmp_path):
+    followed = []
+    for line in commands.split(";"):
+        followed += follow(run_within_budget(shlex.split(line), tmp_path), tmp_path)
+    assert followed == SEQUENCES[commands]

@@ -52,15 +52,8 @@ class SweepCauses:
 
 def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenario]:
     points = sampled_points(recommendation.problems.points(row))
-    clusters = (_running_cluster(recommendation, point) for point in points)
+    clusters = (without_fault(recommendation._runnable.scenario(point)) for point in points)
     return list(filter(disk_assumption, clusters))
-
-
-def _running_cluster(recommendation: SweepRecommendation, point: int) -> Scenario:
-    spec = recommendation._runnable
-    if recommendation.stalls is None:
-        return without_fault(spec.scenario(point))
-    return stalling_scenario(recommendation.stalls, spec, point)
 
 
 def row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
@@ -78,6 +71,11 @@ def row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
         return Causes()
     if not per_month > 0:  # The rate is nan if the point has no result.
         return Causes()
-    cluster = _running_cluster(recommendation, int(recommendation.points[row, column]))
-    stalls = scenario_stall_rates(cluster) if recommendation.stalls else assumed_stalls(cluster)
+    point = int(recommendation.points[row, column])
+    if recommendation.stalls is None:
+        cluster = without_fault(recommendation._runnable.scenario(point))
+        stalls = assumed_stalls(cluster)
+    else:
+        cluster = stalling_scenario(recommendation.stalls, recommendation._runnable, point)
+        stalls = scenario_stall_rates(cluster)
     return find_causes(cluster, [] if flaw and flaw.run else stalls, per_month)

@@ -11,7 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from raftfast._util.wording import number, shorten, shorten_all
-from raftfast.comparisons.metric_rows import Comparison
+from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
 from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
 from raftfast.comparisons.simulations.sweep_points import averaged_rows
@@ -135,35 +135,34 @@ _PANELS_MAX = 5
 _REFERENCE_MAX = 21
 _ROWS_MAX = 30
 _LINE_CHARACTERS = 100
+_RUNNING_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
 
 
 def draw_in_rows(
     compared: Compared,
-    order: Sequence[int],
-    metrics: Sequence[str],
+    estimates: Mapping[str, Mapping[str, Estimate]],
     title: str,
     facts: str,
     *,
-    names: Sequence[str],
-    winners: Sequence[int],
+    label: Callable[[str], str],
+    winners: Sequence[str],
     heading: str,
 ) -> Figure:
-    """Draw a row for each side. `order` and `winners` hold the indices of sides."""
+    """Draw a row for each side, in the order of `estimates`, and a panel for each metric."""
     results: dict[Row, Result] = {}
-    for place in order:
-        side = compared.sides[place]
-        assert side.result is not None
-        strategy = side.result.scenario.strategy
-        estimates = {metric: _estimate(compared, side.name, metric) for metric in metrics}
+    for name, by_name in estimates.items():
+        result = compared[name]
+        strategy = result.scenario.strategy
         row = Row(
-            names[place],
-            estimates,
-            is_reference=place == 0,
-            remark="no leader" if side.censored == side.trials else "",
+            label(name),
+            by_name,
+            is_reference=name == compared.reference,
+            remark="no leader" if result.censored == result.trials else "",
             is_custom=strategy is not None and strategy not in all_strategies(),
-            is_winner=place in winners,
+            is_winner=name in winners,
         )
-        results[row] = side.result
+        results[row] = result
+    metrics = list(estimates[compared.reference])
 
     def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
         samples = [column_sample(results[row], compared.main_time) for row in styles]
@@ -174,15 +173,14 @@ def draw_in_rows(
         if metrics[0] in FAILOVERS:
             axes.set_title("the trials of a newly started cluster")
 
-    return draw_many_sides(list(results), metrics, title, facts, draw_curves, heading=heading)
+    rows = list(results)
+    return draw_many_sides(
+        rows, metrics, title, facts, draw_curves, name_of=_panel_title, heading=heading
+    )
 
 
-def _estimate(compared: Compared, name: str, metric: str) -> Estimate:
-    if metric not in FAILOVERS:
-        return compared[name].estimate(metric)
-    if name not in compared.running:
-        return Estimate(None)
-    return compared.running[name]._estimate(metric)
+def _panel_title(metric: str) -> str:
+    return _RUNNING_TITLES.get(metric) or metric_name(metric)
 
 
 @style()
@@ -224,7 +222,10 @@ def draw_comparison(
         beside.set_yticks([])
         beside.spines.left.set_visible(False)
         if len(row) == 1 and row[0] is not None and row[0].verdict in ("lower", "higher"):
-            beside.set_title(f"{beside.get_title('left')}:\n{row[0]._shown_words}")
+            words = row[0]._shown_words
+            if words == NEVER_OBSERVED:
+                words += f" with {shorten(names[1], _REFERENCE_MAX)}"
+            beside.set_title(f"{beside.get_title('left')}:\n{words}")
         if metric == metrics[-1]:
             reference = names[0] if len(names[0]) <= _REFERENCE_MAX else "the first curve"
             beside.set_xlabel(f"difference from {reference}")

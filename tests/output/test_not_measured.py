@@ -73,3 +73,12 @@ def test_a_sweep_without_any_measured_point_recommends_nothing(stalls):
     with raftfast.sweep(ATEN, vary={"poll_ms": [1000, 5000]}, stalls=stalls) as points:
         assert points.recommend().setting is None
         assert words(points).count(REASON) == 1
+
+
+@pytest.mark.slow
+def test_the_wrong_rate_of_an_earlier_release_is_not_shown(monkeypatch):
+    monkeypatch.setattr("raftfast.runs.long_run.trials.has_long_run", lambda timeouts: True)
+    vary = {"detector": ["aten", "none"]}
+    with raftfast.sweep(ATEN, vary=vary, poll_ms=100, stalls=STALLS) as points:
+        assert points["needless_per_month"][0] > 0
+        assert points.recommend().rows()[1]["needless_per_month"] is None

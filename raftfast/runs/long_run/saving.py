@@ -67,6 +67,8 @@ def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
         dropped = measure_cluster(idle, stalls, crashes_per_month).expectation
     except RaftfastError:  # The effect of the writes is unknown.
         return True
+    if kept is None or dropped is None:  # The cluster cannot be measured.
+        return True
     changes_rate = _differs(kept.needless_per_month, dropped.needless_per_month)
     return changes_rate or _differs(kept.failover_ms, dropped.failover_ms)
 

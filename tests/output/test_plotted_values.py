@@ -78,6 +78,7 @@ def breach(threshold="<= +10%", scenario="s", **values):
     ("result", "text"),
     [
         (breach(reference=0.0, value=2.0), "0 -> 2, threshold <= +10%"),
+        (breach(reference=0.01, value=2.0), "0.01 -> 2, threshold <= +10%"),
         (breach("<= 1", value=2.0, ends=(2.0, 2.0)), "2, threshold <= 1"),
         (breach(words="no trial had a leader"), "no trial had a leader"),
     ],

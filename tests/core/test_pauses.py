@@ -1,4 +1,4 @@
-"""A paused server's timer waits until the server resumes, even if the pause contains no tick."""
+"""A paused server's timer waits until the server resumes, and misses each tick only once."""
 
 import pytest
 
@@ -59,3 +59,79 @@ def test_the_correction_explains_only_the_digests_of_paused_ticks(
 ):
     scenario = Scenario.of(preset, kind="steady", event=[SHORT_PAUSES | {"do": do}])
     assert any(behaviour_corrections(scenario, version, metric)) == is_corrected
+
+
+def first_event_ms(scenario, trial, name, server):
+    events = raftfast.trace(scenario, trial).events
+    return next(event.at_ms for event in events if (event.event, event.server) == (name, server))
+
+
+def with_stalled_disk(server, stall_ms, events):
+    stall = {"do": "disk-stall", "who": server, "at_ms": 100, "for_ms": stall_ms}
+    keys = {"nodes": 3, "leader": 0, "kind": "steady", "duration": 6000, "writes_per_s": 200}
+    return Scenario.of("etcd", event=[stall, *events], **keys)
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("server", [0, 1], ids=["leader", "follower"])
+@pytest.mark.parametrize(
+    "pauses_ms",
+    [
+        [(200, 550)],
+        [(200, 1)],
+        [(200, 100), (400, 100)],
+        [(200, 650)],
+        [(200, 1000)],
+        [(200, 100), (600, 730)],
+        [(790, 25)],
+        [(790, 400)],
+    ],
+    ids=str,
+)
+def test_a_write_and_its_pauses_stop_the_ticks_like_one_longer_write(server, pauses_ms):
+    """The first expiry of the server's timer after the stall shows how many ticks it has missed."""
+    # Each pause is a start and a length. The cut keeps later heartbeats from restarting the timer.
+    cut = {"do": "isolate", "who": server, "at_ms": 190}
+    pauses = [pause(server, for_ms, at_ms=at_ms) for at_ms, for_ms in pauses_ms]
+    for trial in range(6):
+        overlapping = with_stalled_disk(server, 700, [cut, *pauses])
+        written_from_ms = first_event_ms(overlapping, trial, "write", server)
+        union_ms = max(700, sum(pauses_ms[-1]) - written_from_ms)
+        single = with_stalled_disk(server, union_ms, [cut])
+        assert timeouts_ms(overlapping, trial, server) == timeouts_ms(single, trial, server)
+
+
+def timeouts_ms(scenario, trial, server):
+    """Return the first three expiries of a timer after the first 200 ms, rounded to 1 us."""
+    events = raftfast.trace(scenario, trial).events
+    own = [event for event in events if (event.event, event.server) == ("timeout", server)]
+    times_ms = [round(event.at_ms, 3) for event in own if event.at_ms > 200]
+    assert times_ms
+    return times_ms[:3]
+
+
+def test_a_pause_inside_a_write_changes_no_result():
+    alone = raftfast.run(with_stalled_disk(0, 700, []), 50)
+    with_pause = raftfast.run(with_stalled_disk(0, 700, [pause(0, 550, at_ms=200)]), 50)
+    assert with_pause["leader_changes.mean"] == alone["leader_changes.mean"] == 0
+
+
+DISK_STALL = {"do": "disk-stall", "who": 0, "at_ms": 100, "for_ms": 700}
+
+
+@pytest.mark.parametrize(
+    ("keys", "version", "is_corrected"),
+    [
+        ({"persist_ms": 5}, "0.14.0", True),
+        ({"writes_per_s": 5, "event": [SHORT_PAUSES, DISK_STALL]}, "0.14.0", True),
+        ({"persist_ms": 5}, "0.15.0", False),
+        ({"writes_per_s": 5}, "0.14.0", False),
+        ({"persist_ms": 5, "writes_block": "everything"}, "0.14.0", False),
+        ({"writes_per_s": 5, "event": [DISK_STALL]}, "0.14.0", False),
+    ],
+)
+def test_the_correction_of_overlaps_needs_a_pause_and_a_write_that_stops_ticks(
+    keys, version, is_corrected
+):
+    scenario = Scenario.of("etcd", kind="steady", **{"event": [SHORT_PAUSES], **keys})
+    assert any(behaviour_corrections(scenario, version, "leader_changes.mean")) == is_corrected

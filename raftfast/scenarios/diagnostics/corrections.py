@@ -26,7 +26,7 @@ _SHARED_PRE_CAMPAIGNS = 11
 """Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
 _EARLIER_LANE_SERVERS = 31
 
-LATEST = "0.14.0"
+LATEST = "0.15.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -36,11 +36,14 @@ def behaviour_corrections(
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
-    if is_before(version, "0.14.0") and _may_reuse_a_formula_bound(simulated):
-        yield "the timeouts of a formula, which no longer depend on earlier trials"
-    # This correction moves too few timers to excuse a breach of another metric.
-    if is_before(version, "0.14.0") and metric == "digest" and _pauses_ticks(simulated):
-        yield "timers that expire during a pause, which now always wait until the server resumes"
+    if (
+        is_before(version, "0.15.0")
+        and _pauses_ticks(simulated)
+        and _stops_ticks_to_write(simulated)
+    ):
+        yield "a pause that overlaps a write, whose missed ticks now count once"
+    if is_before(version, "0.14.0"):
+        yield from _corrections_of_0_14(simulated, metric)
     if is_before(version, "0.13.0"):
         yield from _corrections_of_0_13(simulated)
     if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
@@ -61,6 +64,14 @@ def behaviour_corrections(
         yield "pre-votes, which a server now grants if it knows no leader"
     if is_before(version, "0.5.0"):
         yield from _corrections_of_0_5(simulated, metric)
+
+
+def _corrections_of_0_14(simulated: Simulated, metric: str) -> Iterator[str]:
+    if _may_reuse_a_formula_bound(simulated):
+        yield "the timeouts of a formula, which no longer depend on earlier trials"
+    # This correction moves too few timers to excuse a breach of another metric.
+    if metric == "digest" and _pauses_ticks(simulated):
+        yield "timers that expire during a pause, which now always wait until the server resumes"
 
 
 def _corrections_of_0_13(simulated: Simulated) -> Iterator[str]:

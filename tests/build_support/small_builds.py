@@ -26,11 +26,11 @@ def checked(folder, sources, visible=()):
     return read_program(ROOT, {folder / f"{name}.py": visible for name in sources})
 
 
-def compiled(folder, program, flags=()):
+def compiled(folder, program, flags=(), *, is_debug=False):
     """Build a program, and return its classes by name."""
     name = folder.name  # An extension cannot be unloaded, so each needs its own name.
     source, library = folder / f"{name}.c", folder / f"{name}.so"
-    run_cython(join(program, folder / f"{name}.py", {}, is_debug=False), folder, source)
+    run_cython(join(program, folder / f"{name}.py", {}, is_debug=is_debug), folder, source)
     compiler, *linking = shlex.split(sysconfig.get_config_var("LDSHARED"))
     includes = [f"-I{sysconfig.get_path('include')}", f"-I{ROOT / COMPILED}"]
     options = [*linking, "-fPIC", *includes, *compiler_flags(), *flags]

@@ -22,8 +22,9 @@ class TrialRows:
         self.lease_holder = self.ensemble.lease_holder
         self.columns = integers(1)
         self.stride = 1
-        self.row = 0  # the row of the running trial, for progress reports
+        self.row = 0  # the row of the running trial, for progress reports and errors
         self.lanes_row = integers(COLUMNS_SIZE)
+        self.replayed_events = 0  # the number of events in the last replay
 
     def run(
         self, seed: uint64, first: int, count: int, columns: array[int], settled: array[int]
@@ -111,13 +112,15 @@ class TrialRows:
         number of `events`. The event loop's results are then in the given `row`, and the lanes'
         results are in `lanes_row`.
         """
+        self.row = row
         for column in range(COLUMNS_SIZE):
             self.lanes_row[column] = self.columns[column * self.stride + row]
-        events += self.ensemble.events
+        before = self.ensemble.events
         if self.ensemble.run_trial(seed, trial) != STATUS_DONE:
             return self.ensemble.status
         self.write_row(row)
-        differs = events != self.ensemble.events
+        self.replayed_events = self.ensemble.events - before
+        differs = events != self.replayed_events
         for column in range(COLUMNS_SIZE):
             differs |= self.lanes_row[column] != self.columns[column * self.stride + row]
         self.ensemble.status = STATUS_LANES_DIFFER if differs else STATUS_DONE

@@ -1,15 +1,23 @@
 """A change of the core's code outdates the compiled simulator, and no other change does."""
 
 import ast
+import importlib.util
+import re
 import shutil
 import subprocess
 import sys
 
 import pytest
 
-from raftfast._compiled import freshness
 from raftfast.errors import RaftfastError
 from tests.support.command import ROOT
+
+# Load the module by its path, because importing its package fails while the build is outdated.
+_SPEC = importlib.util.spec_from_file_location(
+    "raftfast._compiled.freshness", ROOT / "raftfast/_compiled/freshness.py"
+)
+freshness = importlib.util.module_from_spec(_SPEC)
+_SPEC.loader.exec_module(freshness)
 
 SOURCE = '''"""A module."""
 LIMIT = 1
@@ -102,21 +110,43 @@ def test_a_build_from_other_sources_is_rejected(both, package):
         freshness.check()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("folder", ["tests", "bench"])
-def test_pytest_stops_with_one_line_after_a_change_of_the_code(both, tmp_path, monkeypatch, folder):
+@pytest.fixture
+def pytest_after_a_change(both, tmp_path, monkeypatch):
+    """A function that runs pytest in a copy of the repository, whose core has been edited."""
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     monkeypatch.delenv("RAFTFAST_PURE", raising=False)
+    monkeypatch.delenv("RAFTFAST_REQUIRE_COMPILED", raising=False)
     for name in ("raftfast", "tests/support", "bench"):
         shutil.copytree(ROOT / name, tmp_path / name)
-    for name in ("__init__.py", "conftest.py"):
-        shutil.copy(ROOT / "tests" / name, tmp_path / "tests")
+    tests = ("__init__.py", "conftest.py", "core/test_lanes.py", "build_support/test_freshness.py")
+    for name in tests:
+        (tmp_path / "tests" / name).parent.mkdir(exist_ok=True)
+        shutil.copy(ROOT / "tests" / name, tmp_path / "tests" / name)
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     (tmp_path / "build_support").mkdir()
     with (tmp_path / "raftfast/core/protocol/raft.py").open("a", encoding="utf-8") as file:
         file.write("CHANGED = 1\n")
-    command = [sys.executable, "-m", "pytest", folder]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    def run(*arguments):
+        command = [sys.executable, "-m", "pytest", *arguments]
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    return run
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("folder", ["tests", "bench"])
+def test_pytest_stops_with_one_line_after_a_change_of_the_code(pytest_after_a_change, folder):
+    done = pytest_after_a_change(folder)
     (line,) = (done.stdout + done.stderr).strip().splitlines()
     assert "run `pip install -e .`" in line
     assert done.returncode == pytest.ExitCode.USAGE_ERROR
+
+
+@pytest.mark.slow
+def test_the_interpreted_backend_tests_a_change_without_a_build(pytest_after_a_change, monkeypatch):
+    monkeypatch.setenv("RAFTFAST_PURE", "1")
+    done = pytest_after_a_change("-n0", "-k", "clients_write or other_sources or deleted_file")
+    assert done.returncode == 0, done.stdout
+    skipped = int(re.search(r"1 passed, (\d+) skipped", done.stdout)[1])
+    assert f"Skipped comparisons of lanes: {skipped - 1}." in done.stdout

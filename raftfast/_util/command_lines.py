@@ -14,10 +14,15 @@ _PLAIN_ON_WINDOWS = re.compile(r"[\w./\\][\w./\\:+=-]*|-[\w=-]*")
 _BEFORE_QUOTE = re.compile(r'(\\+)(?="|\Z)')
 
 
+def posix_quoted(word: str) -> str:
+    """Quote a word for a POSIX shell, such as that of a CI job, on any platform."""
+    return shlex.quote(word)
+
+
 def quoted(word: str) -> str:
     """Quote a word for a POSIX shell or, on Windows, for both cmd.exe and PowerShell."""
     if not IS_WINDOWS:
-        return shlex.quote(word)
+        return posix_quoted(word)
     if _PLAIN_ON_WINDOWS.fullmatch(word):
         return word
     # A program takes backslashes literally, unless a quote follows them.

@@ -12,6 +12,7 @@ from typing import Any
 from raftfast._util.arguments import caller_origin
 from raftfast._util.error_messages import show
 from raftfast._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
+from raftfast.scenarios.keys.event_fields import key_shape
 from raftfast.scenarios.keys.range_parts import RANGES
 from raftfast.scenarios.schema import KEYS
 from raftfast.scenarios.systems import settings
@@ -104,8 +105,10 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]
     if name in keys:
+        shape = key_shape(name)
+        is_range = shape and (shape.is_range or shape.is_distribution)
         with caller_origin("where").blamed():
-            (values,) = parse_list(f"{name}={written}").columns
+            (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
     return Condition(text, name, sign, {comparable(value) for value in values})

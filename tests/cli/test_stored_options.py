@@ -25,6 +25,7 @@ OPTIONS = [
     "paper --samples",
     "etcd -p election-timeout=600",
     "paper -L election_ms=400..800",
+    "paper -L latency={uniform=[1,9]}",
     "paper --strategy slots",
     "paper --scenario rejoin",
     f"paper {STALLS}",

@@ -143,7 +143,7 @@ def test_invalid_sweep_commands_are_rejected_with_the_reason(
     assert done.stderr.count("\n") == 1
 
 
-RANGE_KEYS = [key for key, shape in KEYS.items() if shape.is_range or shape.is_distribution]
+RANGE_KEYS = [key for key, shape in KEYS.items() if shape.is_range]
 
 
 @pytest.mark.parametrize("key", RANGE_KEYS)
@@ -153,7 +153,9 @@ def test_a_list_may_hold_one_range(key):
     assert list(alone) == list(longer[:1])
 
 
-@pytest.mark.parametrize("text", ["nodes=3..5", "election.low=150..200", "latency=1..5:2"])
+@pytest.mark.parametrize(
+    "text", ["nodes=3..5", "election.low=150..200", "latency=1..5", "first_ms=1..5:2"]
+)
 def test_a_range_of_points_in_a_list_is_refused(text):
     with pytest.raises(InputError, match=f"write -P {text}"):
         parse_list(text)

@@ -15,7 +15,7 @@ from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.strategies.named_strategies import without_hash
 from raftfast.scenarios.systems.settings import whole_key
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.specs.axes import Axis
+from raftfast.sweeps.specs.axes import Axis, list_text
 from raftfast.sweeps.specs.parser import SpecParts
 
 
@@ -62,14 +62,15 @@ def _typed_axes(parts: SpecParts) -> list[Axis]:
 
 def _unchanged_keys(parts: SpecParts, changed_keys: set[str]) -> list[str]:
     """Return the stored sweep's -L and -p options, except those for the changed keys."""
-    options = [("-L", axis.keys[0], axis.columns[0]) for axis in _typed_axes(parts)]
-    for layer in parts.base.over:
-        options += [("-p", key, [value]) for key, value in layer.values.items()]
     words = []
-    for option, key, values in options:
+    for axis in _typed_axes(parts):
+        key = axis.keys[0]
         if whole_key(key) not in changed_keys:
-            listed = ",".join(without_hash(as_typed(key, value)) for value in values)
-            words += [option, f"{key}={listed}"]
+            words += ["-L", f"{key}={list_text(key, axis.columns[0])}"]
+    for layer in parts.base.over:
+        for key, value in layer.values.items():
+            if whole_key(key) not in changed_keys:
+                words += ["-p", f"{key}={without_hash(as_typed(key, value))}"]
     return words
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -50,6 +51,7 @@ A table shows as many extra columns as fit beside the ranked column.
 
 _EXTRA_COLUMNS_WITH_STALLS = ("failover_ms", "needless_per_month")
 
+# These limits are conventions, which keep a table small enough to read or to print.
 _DEFAULT_COUNT = 10
 _REGIONS_MAX = 3
 _ROWS_MAX = 10_000
@@ -211,6 +213,49 @@ class BestPoints:
         return [key for key in keys if len({str(row[key]) for row in self.rows}) > 1]
 
 
+class _Query:
+    """How the points are sorted, grouped and filtered, with the full names of the columns."""
+
+    def __init__(
+        self,
+        result: SweepColumns,
+        by: str | None,
+        largest: bool | None,
+        where: Sequence[str],
+        per: Sequence[str],
+        frontier: str | None,
+        worst: bool,
+    ) -> None:
+        self.by = result.sort_column(by or default_sort_column(result))
+        self.largest = Metric.of(self.by).is_better_if_larger if largest is None else largest
+        if worst:
+            reject_arguments("applies only to the best points", frontier=frontier)
+            self.largest = not self.largest
+        self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
+        self.frontier = None if frontier is None else _second_column(result, frontier, self.by)
+        self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
+
+        # A filter either selects points by a key, or is a constraint on their results.
+        filters = result.conditions(where)
+        keys = (*result.keys_swept, *DERIVED)
+        self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
+        self.has_constraints = len(self.key_filters) < len(filters)
+        self.filtered_columns = [row_filter.column for row_filter in filters]
+
+
+class _Layout:
+    """The columns that a table shows beside the columns that it is sorted by."""
+
+    def __init__(self, result: SweepColumns, query: _Query, more: Sequence[str] | None) -> None:
+        self.keys = list(dict.fromkeys([*query.per, *result.keys_swept]))
+        # If a part of a range is swept, such as its lower end, the whole range is shown, too.
+        swept_parts = [key for key in self.keys if key in PART_KEYS]
+        self.ranges = list(dict.fromkeys(PART_KEYS[key][0] for key in swept_parts))
+        already_shown = ("point", *query.sort_columns, *self.keys, *self.ranges)
+        extra = _extra_columns(result, more, query.filtered_columns)
+        self.extra = [name for name in extra if name not in already_shown]
+
+
 def best_points(
     result: SweepColumns,
     by: str | None = None,
@@ -228,81 +273,64 @@ def best_points(
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
     and otherwise ten. `more` are further columns to display.
     """
-    by = result.sort_column(by or default_sort_column(result))
-    if largest is None:
-        largest = Metric.of(by).is_better_if_larger
-    if worst:
-        reject_arguments("applies only to the best points", frontier=frontier)
-        largest = not largest
-    per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
-    if frontier is not None:
-        frontier = _second_column(result, frontier, by)
-    sort_columns = [by] if frontier is None else [by, frontier]
-    filters = result.conditions(where)
-    compared = [row_filter.column for row_filter in filters]
-    _warn_of_inapplicable_columns(result, [*sort_columns, *compared], more or ())
+    query = _Query(result, by, largest, where, per, frontier, worst)
+    _warn_of_inapplicable_columns(result, query, more or ())
+    layout = _Layout(result, query, more)
+    count = count or _default_count(query.per, query.frontier)
+    seeks_best_per_group = bool(query.per) and query.frontier is None and not worst
 
-    swept = list(dict.fromkeys([*per, *result.keys_swept]))
-    ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
-    shown = ("point", *sort_columns, *swept, *ranges)
-    extra = [name for name in _extra_columns(result, more, compared) if name not in shown]
-    needed = [by, *result.interval_of(by), *sort_columns, *per, *ranges, *extra, *compared]
-    derived = [name for name in needed if name not in result.columns]
-    key_filters = [row_filter for row_filter in filters if row_filter.column in (*swept, *DERIVED)]
-    has_limits = len(key_filters) < len(filters)
-    interval_columns = [end for name in (by, *compared) for end in result.interval_of(name)]
     with result.unchanging():
-        # Read all columns in one pass, including the columns that a recommendation needs.
-        result.table.columns([by, *per, *compared], also=interval_columns)
-        points = ranked(result, by, largest=largest, where=where)
-        groups, places = _groups(result, points, per, key_filters)
-        regions = []
-        if per and not (frontier or worst):
-            regions = _sampled_choices(result, per)
-        if regions:
-            placed = zip(groups, _meaningful_rows(result, places, [by, *compared]), strict=True)
-            if has_limits:
-                _add_safest_regions(result, regions, placed, points)
-            else:
-                _add_best_regions(result, regions, placed, by, largest)
-        chosen = [group.points for group in groups]
-        if frontier is not None:
-            chosen = _frontiers(result, chosen, (by, largest), frontier)
-        elif per and not worst:
-            _count_alternatives(result, groups, by)
-        count = count or _default_count(per, frontier)
-        displayed = [point for points in chosen for point in points[:count]]
-        rows = _rows_with_bounds(result, displayed, derived, [*sort_columns, *extra])
-        left_out = len(result.without_election(by))
-    for group, points in zip(groups, chosen, strict=True):
-        group.rows = [rows[point] for point in points[:count]]
-    keys = _displayed_keys(swept, per, by, rows.values())
+        _load_columns(result, query)
+        points = ranked(result, query.by, largest=query.largest, where=where)
+        groups, places = _groups(result, points, query.per, query.key_filters)
+        region_keys = []
+        if seeks_best_per_group:
+            region_keys = _add_regions(result, query, groups, places, points)
+            _count_alternatives(result, groups, query.by)
+
+        candidates = [group.points for group in groups]
+        if query.frontier is not None:
+            candidates = _frontiers(result, candidates, (query.by, query.largest), query.frontier)
+        displayed = [best_first[:count] for best_first in candidates]
+        rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
+        without_election = len(result.without_election(query.by))
+
+    for group, group_points in zip(groups, displayed, strict=True):
+        group.rows = [rows[point] for point in group_points]
     has_regions = any(group.region for group in groups)
     return BestPoints(
-        by=by,
-        largest=largest,
+        by=query.by,
+        largest=query.largest,
         where=where,
-        per=per,
-        frontier=frontier,
+        per=query.per,
+        frontier=query.frontier,
         groups=groups,
-        without_election=left_out,
-        keys=keys,
-        ranges=[key for key in ranges if key not in swept],
-        ends=result.interval_of(by),
-        more=extra,
-        has_limits=has_limits,
-        regions=regions if has_regions else (),
+        without_election=without_election,
+        keys=_displayed_keys(layout.keys, query.per, query.by, rows.values()),
+        ranges=[key for key in layout.ranges if key not in layout.keys],
+        ends=result.interval_of(query.by),
+        more=layout.extra,
+        has_limits=query.has_constraints,
+        regions=region_keys if has_regions else (),
         trials_needed=_trials_needed(result, where),
-        filtered=compared,
+        filtered=query.filtered_columns,
         worst=worst,
         is_named=bool(more),
     )
 
 
+def _load_columns(result: SweepColumns, query: _Query) -> None:
+    """Read all columns in one pass, including the intervals that a recommendation needs."""
+    judged = [query.by, *query.filtered_columns]
+    intervals = [end for name in judged for end in result.interval_of(name)]
+    result.table.columns([query.by, *query.per, *query.filtered_columns], also=intervals)
+
+
 def _warn_of_inapplicable_columns(
-    result: SweepColumns, used: Sequence[str], requested: Sequence[str]
+    result: SweepColumns, query: _Query, requested: Sequence[str]
 ) -> None:
-    columns = [*used, *(result.column(name) for name in requested)]
+    columns = query.sort_columns + query.filtered_columns
+    columns += [result.column(name) for name in requested]
     warn_of_inapplicable_metrics(dict.fromkeys(columns), result.spec.kinds)
 
 
@@ -336,14 +364,17 @@ def _default_count(per: Sequence[str], frontier: str | None) -> int:
 
 
 def _rows_with_bounds(
-    result: SweepColumns, points: Sequence[int], derived: Sequence[str], bounded: Iterable[str]
+    result: SweepColumns, query: _Query, layout: _Layout, points: Sequence[int]
 ) -> dict[int, dict[str, Any]]:
-    """Return each point's row, with its name and the bounds of unknown values in `bounded`."""
+    """Return each point's row, with its name and the lower bounds of its unknown results."""
+    needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
+    needed += layout.ranges + layout.extra + query.filtered_columns
+    derived = [name for name in needed if name not in result.columns]
     rows = {
         row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
         for row in result.rows_of(points, derived)
     }
-    for name in bounded:
+    for name in query.sort_columns + layout.extra:
         cells = [row[name] for row in rows.values()]
         for point, lower_bound in result.table.bounds(name, list(rows), cells).items():
             rows[point][lower_bound_key(name)] = lower_bound
@@ -360,6 +391,26 @@ def _displayed_keys(
             continue
         if any(row[key] is not None for row in rows):
             keys.append(key)
+    return keys
+
+
+def _add_regions(
+    result: SweepColumns,
+    query: _Query,
+    groups: Sequence[Group],
+    places: Sequence[NDArray[np.intp]],
+    qualified: Sequence[int],
+) -> list[str]:
+    """Give each group its best ranges of the sampled keys, and return these keys."""
+    keys = _sampled_choices(result, query.per)
+    if not keys:
+        return []
+    meaningful = _meaningful_rows(result, places, [query.by, *query.filtered_columns])
+    placed = zip(groups, meaningful, strict=True)
+    if query.has_constraints:
+        _add_safest_regions(result, keys, placed, qualified)
+    else:
+        _add_best_regions(result, keys, placed, query.by, query.largest)
     return keys
 
 

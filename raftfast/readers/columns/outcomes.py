@@ -204,36 +204,69 @@ def _topic(heading: str) -> str:
     return _AFFIXES.sub("", " ".join(split_words(heading)))
 
 
+class _Values:
+    """The distinct values of a column, classified by what they say."""
+
+    def __init__(self, values: set[str]) -> None:
+        self.filled = {cell for cell in values if cell.lower() not in _NO_VALUE}
+        self.blank = values - self.filled
+        self.is_flag = all(parse_bool(cell) is not None for cell in self.filled)
+        self.false = {cell for cell in self.filled if parse_bool(cell) is False}  # "no" or "0"
+        self.successes = {cell for cell in self.filled if _SUCCESS.fullmatch(cell)}  # "ok"
+
+
 def _documented_marks(heading: str, values: set[str]) -> set[str]:
-    """Return the values that mark a failure under a documented heading."""
+    """Return the values that mark a failure. The cases are the table of headings in the manual."""
     topic = _topic(heading)
-    filled = {cell for cell in values if cell.lower() not in _NO_VALUE}
-    false = {cell for cell in filled if parse_bool(cell) is False}
-    is_flag = all(parse_bool(cell) is not None for cell in filled)
+    column = _Values(values)
     if _EXIT_CODE.fullmatch(topic):
-        http_ok = {"200"} if topic.startswith("err") else set()
-        return {cell for cell in filled - false - http_ok if not _SUCCESS.fullmatch(cell)}
-    # A count of 1 in every row is the number of faults that were injected.
-    is_count = topic in ("failures", "fails") and filled - false != values
-    if is_flag and (is_count or FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
-        return false if _SUCCESS.fullmatch(topic) else filled - false
-    # A column "failure" that is never empty names the fault that was injected.
-    names_failures = FAILURE.fullmatch(topic) and (
-        filled != values or all(map(_is_failure, filled))
-    )
-    if _ERROR.fullmatch(topic) or names_failures:
-        messages = (cell for cell in filled - false if not _QUANTITY.fullmatch(cell))
-        return {message for message in messages if not _SUCCESS.fullmatch(message)}
-    # Under the remaining headings, 0 may be the id of a server or the code of a success.
-    denials = {cell for cell in false if cell.isalpha()} if is_flag else set()
-    if _LEADER.fullmatch(topic) and filled:
+        codes = column.filled - column.false - column.successes
+        if topic.startswith("err"):
+            codes.discard("200")  # An error code may be an HTTP status.
+        return codes
+    if column.is_flag and _SUCCESS.fullmatch(topic):
+        return column.false
+    if column.is_flag and _flags_failures(topic, column):
+        return column.filled - column.false
+    if _holds_error_messages(topic, column):
+        messages = column.filled - column.false - column.successes
+        return {message for message in messages if not _QUANTITY.fullmatch(message)}
+    return _status_marks(topic, column)
+
+
+def _status_marks(topic: str, column: _Values) -> set[str]:
+    """Return the marks of failure in a column of leaders or statuses."""
+    # Here, 0 may be the id of a server or the code of a success.
+    denials = set(filter(str.isalpha, column.false)) if column.is_flag else set()
+    if _LEADER.fullmatch(topic) and column.filled:
+        values = column.filled | column.blank
         return denials | {cell for cell in values if cell.lower() in _NO_LEADER}
     if _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic):
-        return denials | _failed_statuses(filled)
-    # A longer heading, such as first_write, names the outcome of something else.
-    others = {cell for cell in filled if not _SUCCESS.fullmatch(cell)}
-    is_status = " " not in topic and others != filled and all(map(_is_failure, others))
-    return others if is_status else set()
+        return denials | _failed_statuses(column.filled)
+    if " " in topic:
+        return set()  # A longer heading, such as first_write, names the outcome of something else.
+    # Any other column is a status if it holds nothing but words for success and for failure.
+    others = column.filled - column.successes
+    if column.successes and all(map(_is_failure, others)):
+        return others
+    return set()
+
+
+def _flags_failures(topic: str, column: _Values) -> bool:
+    """Return whether "true" or 1 in a column of flags means that the election failed."""
+    if FAILURE.fullmatch(topic):
+        return True
+    # A count of 1 in every row is the number of faults that were injected.
+    return topic in ("failures", "fails") and bool(column.false or column.blank)
+
+
+def _holds_error_messages(topic: str, column: _Values) -> bool:
+    if _ERROR.fullmatch(topic):
+        return True
+    if not FAILURE.fullmatch(topic):
+        return False
+    # A column "failure" that is never empty may instead name the fault that was injected.
+    return bool(column.blank) or all(map(_is_failure, column.filled))
 
 
 def _failed_statuses(values: set[str]) -> set[str]:

@@ -132,11 +132,11 @@ class _Rows:
     def summaries(self) -> set[int]:
         """Return the summary rows. A row for an election without a leader is never a summary."""
         summary_rows = self._labelled()
-        numbered = self._unnumbered()
-        if numbered is None:
+        unnumbered = self._unnumbered()
+        if unnumbered is None:
             summary_rows |= self._last_block(summary_rows)
         else:
-            summary_rows |= self._recognised(numbered, summary_rows)
+            summary_rows |= self._unnumbered_summaries(unnumbered, summary_rows)
         return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
 
     def _labelled(self) -> set[int]:
@@ -170,48 +170,66 @@ class _Rows:
         last = self.last_numbered = len(cells) - 1 - cells[::-1].index(numbers[-1])
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
 
-    def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
-        """Return the unnumbered rows that are summaries or remarks, rather than samples."""
+    def _unnumbered_summaries(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
+        """Sort the unnumbered rows into summaries, which are returned, `ambiguous` and samples."""
         summary_rows = set(labelled)
-        samples = [i for i in range(len(self._cells)) if i not in unnumbered]
-        values = self._values(samples)
-        statistics = []
-        if len(set(values)) >= _SAMPLES_MIN:
-            total = math.fsum(values)
-            statistics = [total, total / len(values), stdev(values), pstdev(values)]
+        computed = self._computed_rows(unnumbered)
         for i in sorted(unnumbered - labelled):
-            label = self._labels[i]
-            cell = self._cells[i]
-            has_label = self._counters[i][:1].isalpha() or (
-                label[:1].isalpha() and self._counts[label] == 1
-            )
-            if not is_number(cell):
-                # A second heading must not pass as a remark, because it may change the unit.
-                is_remark = has_label or i - 1 in summary_rows
-                if (
-                    is_remark
-                    and not unit_words(self._texts[i])
-                    and (cell[:1] != "#" or i - 1 in summary_rows)
-                ):
+            follows_summary = i - 1 in summary_rows
+            if not is_number(self._cells[i]):
+                if self._is_remark(i, follows_summary):
                     summary_rows.add(i)
-                continue
-            matches = any(self._is_rounded(i, statistic) for statistic in statistics)
-            if has_label and statistics:
-                # A value far below all samples is a measure of their spread.
-                matches |= 2 * max(self._values([i]), default=math.inf) < min(values)
-                matches |= any(
-                    self._is_rounded(i, statistic) for statistic in (median(values), len(values))
-                )
-            is_name = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(
-                label.partition(" ")[0]
-            )
-            is_below = i - 1 in summary_rows and is_number(self._cells[i - 1]) and i > samples[-1]
-            is_statistic = matches and (has_label or i - 1 == samples[-1] or i - 1 in summary_rows)
-            if is_name or _WARM_UP.match(label) or is_below or is_statistic:
+            elif self._is_summary(i, follows_summary, is_computed=i in computed):
                 summary_rows.add(i)
-            elif has_label and not any(map(str.isdigit, label)):
-                self.ambiguous.append(i)
+            elif self._has_label(i) and not any(map(str.isdigit, self._labels[i])):
+                self.ambiguous.append(i)  # A label with a digit, such as "run7", names a sample.
         return summary_rows
+
+    def _is_remark(self, row: int, follows_summary: bool) -> bool:
+        """Return whether an unnumbered row without a time is a remark."""
+        if unit_words(self._texts[row]):
+            return False  # This may be a second heading, which changes the unit.
+        if follows_summary:
+            return True
+        is_spreadsheet_error = self._cells[row].startswith("#")  # Such as #DIV/0!
+        return self._has_label(row) and not is_spreadsheet_error
+
+    def _is_summary(self, row: int, follows_summary: bool, is_computed: bool) -> bool:
+        """Return whether the label, the position or the value of an unnumbered row excludes it."""
+        label = self._labels[row]
+        first_word = label.partition(" ")[0]
+        if STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(first_word):
+            return True
+        if _WARM_UP.match(label):
+            return True
+        if follows_summary and row > self.last_numbered and is_number(self._cells[row - 1]):
+            return True  # The row continues a block of statistics below the samples.
+        # A sample may equal a statistic by chance, so the label or the position must agree.
+        follows_samples = row - 1 == self.last_numbered
+        return is_computed and (self._has_label(row) or follows_samples or follows_summary)
+
+    def _computed_rows(self, unnumbered: set[int]) -> set[int]:
+        """Return the unnumbered rows whose value seems to be computed from the numbered rows."""
+        values = self._values(i for i in range(len(self._cells)) if i not in unnumbered)
+        if len(set(values)) < _SAMPLES_MIN:
+            return set()
+        total = math.fsum(values)
+        statistics = [total, total / len(values), stdev(values), pstdev(values)]
+        computed = {i for i in unnumbered if self._equals_any(i, statistics)}
+        # The remaining signs are weaker, so they count only in a row with a label.
+        for i in filter(self._has_label, unnumbered):
+            # A value far below all samples is a measure of their spread.
+            is_spread = 2 * max(self._values([i]), default=math.inf) < min(values)
+            if is_spread or self._equals_any(i, [median(values), len(values)]):
+                computed.add(i)
+        return computed
+
+    def _has_label(self, row: int) -> bool:
+        """Return whether a row has a word in place of its serial number, or a unique label."""
+        if self._counters[row][:1].isalpha():
+            return True
+        label = self._labels[row]
+        return label[:1].isalpha() and self._counts[label] == 1
 
     def _last_block(self, labelled: set[int]) -> set[int]:
         """Return the block of summary rows at the end of the table.
@@ -248,6 +266,9 @@ class _Rows:
         value, decimals = self._numbers[row] or (math.nan, 0)
         return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
 
+    def _equals_any(self, row: int, statistics: Iterable[float]) -> bool:
+        return any(self._is_rounded(row, statistic) for statistic in statistics)
+
     def statistic(self, row: int, above: Sequence[int]) -> str:
         """Return "sum" or "mean" if a row's value is the sum or mean of the rows in `above`.
 
@@ -281,4 +302,4 @@ class _Rows:
         total = math.fsum(values)
         named = {"min": [min(values)], "max": [max(values)], "n": [float(len(values))]}
         exact = named.get(label[:3], [total, total / len(values), median(values), len(values)])
-        return any(self._is_rounded(row, value) for value in exact)
+        return self._equals_any(row, exact)

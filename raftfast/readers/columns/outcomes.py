@@ -45,7 +45,8 @@ _NO_LEADER = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
 _NO_VALUE = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
 _KILLED = {"137", "143", "-9", "-15"}
 """The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
-# The factors by which times must differ from all other times to confirm a suspected failure.
+# The factors by which times must differ from all other times to confirm a suspected failure. They
+# are conventions, and wide because a confirmed suspicion rejects the file.
 _SHORTER_FACTOR = 5
 _LONGER_FACTOR = 2
 _LIMIT_SPREAD = 1.02
@@ -132,43 +133,50 @@ class Outcomes:
         """Report a column that may mark failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
         values = {cell for cell, _ in timed}
-        topic = _topic(name)
         if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
             self._report_suspect(name, min(marks), "all rows")
             return set()
-        likely = _likely_marks(name, values)
-        has_failure_words = bool(
-            likely or _STATUS.fullmatch(topic) or _LEADER.fullmatch(topic.removesuffix(" changed"))
-        )
-        remarks = {cell for cell in values if _REMARK.fullmatch(topic) and FAILURE.search(cell)}
+        if likely := _likely_marks(name, values):
+            marked_ms, unmarked_ms = _split_times(timed, likely)
+            if unmarked_ms and _stand_out(marked_ms, unmarked_ms, shorter=1, longer=1):
+                problem = f"column {name} seems to mark failures, and their times confirm it"
+                if not self.is_latency:
+                    problem += f"; {_ORDINARY_REMEDY}"
+                self.table.report_ambiguity(problem)
+                return self._marked_rows(f"column {name}", cells, likely)
+        self._report_best_suspect(name, timed, likely, failed)
+        return set()
+
+    def _report_best_suspect(
+        self, name: str, timed: Sequence[tuple[str, float]], likely: set[str], failed: set[int]
+    ) -> None:
+        """Report the rarest value whose times stand out, or else one that its wording suggests."""
+        values = {cell for cell, _ in timed}
+        topic = _topic(name)
+        is_about_leader = _LEADER.fullmatch(topic.removesuffix(" changed"))
+        is_outcome = bool(likely or _STATUS.fullmatch(topic) or is_about_leader)
+        remarks = set(filter(FAILURE.search, values)) if _REMARK.fullmatch(topic) else set()
         word_marks = likely or remarks
         candidates = [word_marks] if word_marks else _possible_marks(name, values)
-        suspects = []
+        confirmed = []
+        suggested = []
         for marks in candidates:
-            marked_ms = [ms for cell, ms in timed if cell in marks]
-            unmarked_ms = [ms for cell, ms in timed if cell not in marks]
-            if likely and unmarked_ms and _stand_out(marked_ms, unmarked_ms, 1, 1):
-                problem = f"column {name} seems to mark failures, and their times confirm it"
-                self.table.report_ambiguity(
-                    problem if self.is_latency else f"{problem}; {_ORDINARY_REMEDY}"
-                )
-                return self._marked_rows(f"column {name}", cells, marks)
+            marked_ms, unmarked_ms = _split_times(timed, marks)
             # Require enough unmarked rows, so that a few slow elections cannot make all the other
             # rows look like failures.
-            is_confirmed = len(unmarked_ms) > (
-                len(marked_ms) / 4 if has_failure_words else len(marked_ms)
-            )
-            is_confirmed = is_confirmed and _stand_out(
-                marked_ms, unmarked_ms, _SHORTER_FACTOR, _LONGER_FACTOR
-            )
-            is_suggested = unmarked_ms and (has_failure_words or remarks) and not failed
-            if is_confirmed or is_suggested:
-                suspects.append((not is_confirmed, len(marked_ms), min(marks)))
-        if suspects:
-            is_unconfirmed, count, value = min(suspects)
-            evidence = "" if is_unconfirmed else ", whose times are far from all others"
-            self._report_suspect(name, value, counted(count, "row") + evidence, not is_unconfirmed)
-        return set()
+            needed = len(marked_ms) / 4 if is_outcome else len(marked_ms)
+            has_enough = len(unmarked_ms) > needed
+            if has_enough and _stand_out(marked_ms, unmarked_ms, _SHORTER_FACTOR, _LONGER_FACTOR):
+                confirmed.append((len(marked_ms), min(marks)))
+            elif unmarked_ms and (is_outcome or remarks):
+                suggested.append((len(marked_ms), min(marks)))
+        if confirmed:
+            count, value = min(confirmed)
+            where = f"{counted(count, 'row')}, whose times are far from all others"
+            self._report_suspect(name, value, where, is_confirmed=True)
+        elif suggested and not failed:
+            count, value = min(suggested)
+            self._report_suspect(name, value, counted(count, "row"))
 
     def _report_suspect(
         self, name: str, value: str, where: str, is_confirmed: bool = False
@@ -306,6 +314,14 @@ def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
     if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
         return [{cell} for cell in values if not _SUCCESS.fullmatch(cell)]
     return [{cell} for cell in values if cell.lower() in _NO_VALUE or cell.lower() in _NO_LEADER]
+
+
+def _split_times(
+    timed: Sequence[tuple[str, float]], marks: set[str]
+) -> tuple[list[float], list[float]]:
+    marked_ms = [ms for cell, ms in timed if cell in marks]
+    unmarked_ms = [ms for cell, ms in timed if cell not in marks]
+    return marked_ms, unmarked_ms
 
 
 def _stand_out(

@@ -7,7 +7,6 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from itertools import pairwise
 from statistics import median, pstdev, stdev
 
 from raftfast._util.error_messages import show
@@ -23,8 +22,8 @@ from raftfast.readers.tables.cells import (
 from raftfast.readers.tables.text_tables import Row, TextTable, counts_up
 from .headings import ChosenColumn, Wanted
 
-_SUMMARY_MAX = 30
-_SAMPLES_MIN = 3
+_SUMMARY_MAX = 30  # By convention, a final block of summaries has at most this many rows.
+_SAMPLES_MIN = 3  # With fewer distinct values, a sample too easily equals a statistic by chance.
 _DIGITS = "0123456789"
 _WARM_UP = re.compile(r"warm.?up", re.IGNORECASE)
 _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
@@ -35,32 +34,43 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
 
     A row with more cells than headings is rejected, and so is an unlabelled final sum or mean.
     """
-    rows = table.rows
-    if column.heading is not None:
-        repeated = [row for row in rows if row.cell(column.at) == column.name]
-        table.left_out["repeated heading"] += [""] * len(repeated) if column.name else []
-        if repeated and table.titles:
-            above = (row for row, below in pairwise(rows) if below.cell(column.at) == column.name)
-            table.sections |= {row.line: row.text for row in above if _is_title(row)}
-        rows = [row for row in rows if row.cell(column.at) != column.name or not column.name]
+    rows = _drop_repeated_headings(table, column)
     _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
     if table.width == 1:
         return _drop_trailing_remarks(table, rows, wanted)
-    labelled = _Rows(rows, column.at)
-    summary_rows = labelled.summaries()
-    for i in () if wanted.trusts_rows else labelled.ambiguous:
-        problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
-        if i < labelled.last_numbered:
-            raise table.file.fail(f"{problem}; {_remedy(wanted, 'number it')}", rows[i].line)
-        table.report_ambiguity(f"{problem}, and is left out; {_remedy(wanted, 'number it')}")
-        summary_rows.add(i)
-    summaries = sorted(summary_rows)
-    untimed = (i for i in summaries if not is_number(rows[i].cell(column.at)))
-    strays = (rows[i] for i in untimed if i < labelled.last_numbered)
-    table.strays += (row.text for row in strays if row.line not in table.sections)
-    table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
-    table.fields += (rows[i].text for i in summaries if rows[i].filled > 1)
-    return [rows[i] for i in sorted(set(range(len(rows))).difference(summaries))]
+    classifier = _Rows(rows, column.at)
+    summary_rows = classifier.summaries()
+    if not wanted.trusts_rows:
+        for i in classifier.ambiguous:
+            problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
+            remedy = _remedy(wanted, "number it")
+            if i < classifier.last_numbered:
+                raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
+            table.report_ambiguity(f"{problem}, and is left out; {remedy}")
+            summary_rows.add(i)
+    left_out = table.left_out["row"]
+    for i in sorted(summary_rows):
+        row = rows[i]
+        left_out.append(_label(row, column.at) or row.text)
+        if row.filled > 1:
+            table.fields.append(row.text)
+        is_text_among_samples = i < classifier.last_numbered and not is_number(row.cell(column.at))
+        if is_text_among_samples and row.line not in table.sections:
+            table.strays.append(row.text)  # It may stand for a failed election.
+    return [row for i, row in enumerate(rows) if i not in summary_rows]
+
+
+def _drop_repeated_headings(table: TextTable, column: ChosenColumn) -> list[Row]:
+    """Return the rows without the headings of further tables, whose titles are recorded."""
+    if column.heading is None:
+        return table.rows
+    repeated = {i for i, row in enumerate(table.rows) if row.cell(column.at) == column.name}
+    table.left_out["repeated heading"] += [""] * len(repeated) if column.name else []
+    if table.titles:
+        above = [table.rows[i - 1] for i in sorted(repeated) if i > 0]
+        table.sections |= {row.line: row.text for row in above if _is_title(row)}
+    # If the heading is empty, the matching rows merely lack a time.
+    return [row for i, row in enumerate(table.rows) if i not in repeated or not column.name]
 
 
 def _is_title(row: Row) -> bool:

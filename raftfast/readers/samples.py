@@ -135,14 +135,14 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
     names = column_names(column.heading, width)
-    check_individual_times(
-        table, names, rows, column.at, None if wanted.column else wanted.option("column")
-    )
+    option = None if wanted.column else wanted.option("column")
+    check_individual_times(table, names, rows, column.at, option)
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
     if may_lack_rows and width == 1 and not table.file.is_json:
         rows = insert_empty_rows(table, column.heading, rows)
     others = [name for i, name in enumerate(names) if i != column.at]
     method = checked_choice(table, column, [*others, *all_names], wanted)
+
     unit = _unit(table, column, wanted)
     cells = _cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
@@ -154,24 +154,21 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     values_ms = [times.required_ms(cell, row.line) for row, cell in timed]
     if wanted.is_latency:
         times.check_latencies(values_ms)
-        if _is_round_trip(table, column):
-            table.notes.append("round trips are halved")
-            values_ms = [0.5 * value_ms for value_ms in values_ms]
+        values_ms = _one_way_ms(table, column, values_ms)
     else:
-        if values_ms:
-            _check_unit(table, times, values_ms)
+        timed_rows = [row for row, _ in timed]
+        _check_unit(table, times, values_ms)
         if 0 in values_ms and not wanted.trusts_rows:
-            _check_zero(table, column, values_ms, timed[values_ms.index(0)][0])
+            _check_zero(table, column, values_ms, timed_rows[values_ms.index(0)])
         if wanted.column is None:
-            check_no_clock(table, names, [row for row, _ in timed], column.at, values_ms)
-            if not column.is_named and (reason := non_time_reason(table, column.name)):
-                remedy = f"confirm it with --column {as_option(names, column.at)}"
-                raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
+            check_no_clock(table, names, timed_rows, column.at, values_ms)
+            _check_heading(table, names, column)
         values_ms = _insert_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
         check_remarks(table, rows, len(cells) - len(timed))
     _check_criteria(table, wanted)
     table.warn()
+
     name = names[column.at] if others or column.name else None
     notes = (*times.notes, *table.notes)
     left_out = {**table.left_out, "other column": others}
@@ -251,14 +248,27 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
     return unit or Unit(wanted.unit_ms, option)
 
 
-def _is_round_trip(table: TextTable, column: ChosenColumn) -> bool:
+def _one_way_ms(table: TextTable, column: ChosenColumn, latencies_ms: list[float]) -> list[float]:
+    """Halve the latencies if the heading, or else a title, says that they are round trips."""
     if ONE_WAY.search(column.name) and not ROUND_TRIP.search(column.name):
-        return False
-    return any(map(ROUND_TRIP.search, (column.name, *table.titles)))
+        return latencies_ms
+    if not any(map(ROUND_TRIP.search, (column.name, *table.titles))):
+        return latencies_ms
+    table.notes.append("round trips are halved")
+    return [0.5 * latency_ms for latency_ms in latencies_ms]
+
+
+def _check_heading(table: TextTable, names: Sequence[str], column: ChosenColumn) -> None:
+    """Raise InputError if the heading of a guessed column does not name an election time."""
+    if not column.is_named and (reason := non_time_reason(table, column.name)):
+        remedy = f"confirm it with --column {as_option(names, column.at)}"
+        raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
 
 
 def _check_unit(table: TextTable, times: TimeReader, values_ms: list[float]) -> None:
     """Raise InputError if the numbers are probably not election times in ms."""
+    if not values_ms:
+        return
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
         problem = "the times look like seconds; name their unit in a heading, as in failover_s or"
         raise table.file.fail(f"{problem} failover_ms, or with --unit")

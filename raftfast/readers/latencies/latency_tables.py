@@ -31,7 +31,7 @@ from raftfast.readers.tables.text_tables import Row, TextTable, counts_up
 from raftfast.readers.text_files import CELLS_MAX
 from .matrix import Latencies, normalise_name
 
-_WITHIN_MS = 0.5
+_WITHIN_MS = 0.5  # By convention, the latency within a place if the diagonal gives none.
 _ROUNDED_MS = 2.0
 """If a round trip is at most this many ms, a 0 in the opposite direction may be due to rounding."""
 _FROM = re.compile(r"(?:from|src|source|origin|von)(?:[ _]?\w+)?", re.IGNORECASE)
@@ -61,65 +61,77 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
 
 def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
-    file = table.file
     are_pairs = _arrange_pairs(table)
     _move_names(table.rows)
     _fill_triangle(table.rows)
     corner, names, rows = _split_names(table)
     _check_kind(table, " ".join([corner, *table.titles]), round_trip)
-    width = len(rows[0].cells)
-    for row in rows:
-        if len(row.cells) != width:
-            problem = f"has {counted(len(row.cells), 'cell')}, but the first row has {width}"
-            raise file.fail(problem, row.line)
-    if names and len(names) != width == len(rows):
-        raise file.fail(f"has {counted(len(names), 'heading')} for {counted(width, 'column')}")
-    if len(rows) != width:
-        raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
-    remedy = "name the unit in the first cell, such as RTT (ms)"
-    unit = named_unit(file, corner, table.captions, remedy)
-    cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
-    times = TimeReader(file, cells, unit=unit, is_latency=True)
-
+    _check_square(table, names, rows)
+    width = len(rows)
     labels = [f"{i + 1} ({names[i]})" if names else str(i + 1) for i in range(width)]
 
-    def where(i: int, j: int) -> str:
-        return f"row {labels[i]}, column {labels[j]}: "
-
-    def row_ms(i: int, row: Row) -> list[float | None]:
-        return [
-            None if cell.lower() in EMPTY else times.required_ms(cell, row.line, where(i, j))
-            for j, cell in enumerate(row.cells)
-        ]
-
-    cells_ms = [row_ms(i, row) for i, row in enumerate(rows)]
+    remedy = "name the unit in the first cell, such as RTT (ms)"
+    unit = named_unit(table.file, corner, table.captions, remedy)
+    cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
+    times = TimeReader(table.file, cells, unit=unit, is_latency=True)
+    cells_ms: list[list[float | None]] = [[None] * width for _ in rows]
+    for i, row in enumerate(rows):
+        for j, cell in enumerate(row.cells):
+            if cell.lower() not in EMPTY:
+                cells_ms[i][j] = times.required_ms(cell, row.line, _where(labels, i, j))
     _clear_zero_triangle(table, cells_ms, round_trip)
     if not are_pairs:
         _check_diagonal(table, cells_ms, rows)
+
     factor = 0.5 if round_trip else 1.0
     matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
     for i, j in permutations(range(width), 2):
-        time_ms = cells_ms[j][i] if round_trip and cells_ms[i][j] is None else cells_ms[i][j]
+        time_ms = cells_ms[i][j]
+        opposite_ms = cells_ms[j][i]
+        if round_trip and time_ms is None:
+            time_ms = opposite_ms
         if time_ms is None:
-            raise file.fail(f"{where(i, j)}the latency is missing", rows[i].line)
-        if round_trip and time_ms == 0 and (cells_ms[j][i] or 0.0) > _ROUNDED_MS:
-            problem = (
-                f"a round trip of 0 contradicts the {cells_ms[j][i]:g} ms in the other direction"
-            )
-            raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
+            raise table.file.fail(f"{_where(labels, i, j)}the latency is missing", rows[i].line)
+        if round_trip and time_ms == 0 and (opposite_ms or 0.0) > _ROUNDED_MS:
+            problem = f"a round trip of 0 contradicts the {opposite_ms:g} ms in the other direction"
+            problem += "; leave the cell empty"
+            raise table.file.fail(_where(labels, i, j) + problem, rows[i].line)
         matrix[i][j] = factor * time_ms
     times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
     diagonal_ms = [cells_ms[i][i] or 0.0 for i in range(width)]
     within_ms = tuple(factor * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
+    latencies = Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms)
+    return latencies, _reading(table, times, cells_ms, round_trip)
 
+
+def _where(labels: Sequence[str], i: int, j: int) -> str:
+    return f"row {labels[i]}, column {labels[j]}: "
+
+
+def _reading(
+    table: TextTable, times: TimeReader, cells_ms: list[list[float | None]], round_trip: bool
+) -> Reading:
+    width = len(cells_ms)
     notes = [*times.notes, *table.notes]
     if round_trip:
         notes.append("round trips are halved")
     if mirrored := sum(cells_ms[i][j] is None for i, j in permutations(range(width), 2)):
         notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
     used = {"place": width, "value": sum(ms is not None for row in cells_ms for ms in row)}
-    reading = Reading(file.name, used, None, times.unit, tuple(notes), table.left_out)
-    return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
+    return Reading(table.file.name, used, None, times.unit, tuple(notes), table.left_out)
+
+
+def _check_square(table: TextTable, names: Sequence[str], rows: Sequence[Row]) -> None:
+    file = table.file
+    width = len(rows[0].cells)
+    for row in rows:
+        if len(row.cells) != width:
+            problem = f"has {counted(len(row.cells), 'cell')}, but the first row has {width}"
+            raise file.fail(problem, row.line)
+    if len(rows) != width:
+        raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
+    if names and len(names) != width:
+        raise file.fail(f"has {counted(len(names), 'heading')} for {counted(width, 'column')}")
 
 
 def _check_diagonal(
@@ -231,13 +243,8 @@ def _latency_column(
     numeric = with_numbers or columns
     if not numeric:
         raise table.file.fail("has pairs of places, but no column with their latencies")
-    if len(numeric) > 1 and heading:
-        timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
-        numeric = [i for i in timed if not _NOT_LATENCY.search(heading[i])] or numeric
-    typical = [i for i in numeric if heading and _TYPICAL.search(heading[i])]
-    untypical = [i for i in numeric if i not in typical]
-    if typical and all(_STATISTICS.search(heading[i]) for i in untypical):
-        numeric = [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
+    if heading:
+        numeric = _preferred_columns(heading, numeric)
     if len(numeric) > 1:
         choices = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
         raise table.file.fail(f"the latencies could be in {choices}; keep only one such column")
@@ -246,6 +253,17 @@ def _latency_column(
     others = [i for i in columns if i != numeric[0]]
     table.left_out["other column"] += [heading[i] if heading else str(i + 1) for i in others]
     return numeric[0]
+
+
+def _preferred_columns(heading: Sequence[str], columns: list[int]) -> list[int]:
+    """Prefer latencies to other numbers, and among statistics the median and then the mean."""
+    timed = [i for i in columns if _LATENCY.search(heading[i]) or unit_words(heading[i])]
+    latencies = [i for i in timed if not _NOT_LATENCY.search(heading[i])] or columns
+    typical = [i for i in latencies if _TYPICAL.search(heading[i])]
+    others = [i for i in latencies if i not in typical]
+    if typical and all(_STATISTICS.search(heading[i]) for i in others):
+        return [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
+    return latencies
 
 
 def _move_names(rows: Sequence[Row]) -> None:
@@ -315,39 +333,50 @@ def _align_rows(
     """Return the names and the rows in column order, without summary rows or columns."""
     column_keys = [normalise_name(name) for name in columns]
     row_keys = [normalise_name(name) for name in names]
-
-    def is_summary(name: str) -> bool:
-        if STATISTIC_OR_NAME.fullmatch(name) and name in column_keys and name in row_keys:
-            # A row of minima or maxima repeats values from the other rows. The row for a server
-            # named "max" does not.
-            named_row = rows[row_keys.index(name)]
-            cells = [(i, cell) for i, cell in enumerate(named_row.cells) if is_number(cell)]
-            others = [row for row in rows if row is not named_row]
-            repeated = [any(row.cell(i) == cell for row in others) for i, cell in cells]
-            return len(rows) > 3 and len({cell for _, cell in cells}) > 2 and all(repeated)
-        return bool(STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name))
-
-    if column_keys == row_keys and not any(map(is_summary, row_keys)):
+    summaries = _summary_names(column_keys, row_keys, rows)
+    if column_keys == row_keys and not summaries:
         return columns, rows  # This also allows duplicate names.
+    lines: dict[str, Row] = {}
+    for name, row in zip(row_keys, rows, strict=True):
+        if name in lines:
+            raise table.file.fail("has several rows with the same name")
+        if name not in summaries:
+            lines[name] = row
     kept = []
     for i, name in enumerate(column_keys):
-        if is_summary(name):
-            continue
-        if name in row_keys or not _is_remark(rows, i):
+        if name not in summaries and (name in row_keys or not _is_remark(rows, i)):
             kept.append(i)
-    lines = {name: row for name, row in zip(row_keys, rows, strict=True) if not is_summary(name)}
-    if len(lines) < sum(not is_summary(name) for name in row_keys):
-        raise table.file.fail("has several rows with the same name")
     table.left_out["other column"] += [name for i, name in enumerate(columns) if i not in kept]
     table.left_out["row"] += [name for name in names if normalise_name(name) not in lines]
-    if len(kept) == len(lines) and {column_keys[i] for i in kept} != lines.keys():
-        shown = f"columns are {listed(columns)}, rows {listed(names)}"
-        raise table.file.fail(f"{shown}; must have the same names")
     if len(kept) != len(lines):
         return columns, rows  # The caller reports that the table is not square.
+    if {column_keys[i] for i in kept} != lines.keys():
+        shown = f"columns are {listed(columns)}, rows {listed(names)}"
+        raise table.file.fail(f"{shown}; must have the same names")
     ordered = [lines[column_keys[i]] for i in kept]
     rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
     return [columns[i] for i in kept], rows
+
+
+def _summary_names(column_keys: list[str], row_keys: list[str], rows: list[Row]) -> set[str]:
+    """Return the names that stand for a statistic, such as "mean", and not for a place."""
+    summaries = set()
+    for name in {*column_keys, *row_keys}:
+        if STATISTIC_OR_NAME.fullmatch(name) and name in column_keys and name in row_keys:
+            if _repeats_other_rows(rows[row_keys.index(name)], rows):
+                summaries.add(name)
+        elif STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name):
+            summaries.add(name)
+    return summaries
+
+
+def _repeats_other_rows(row: Row, rows: list[Row]) -> bool:
+    """Return whether a row copies its values, as maxima do, but a server named "max" does not."""
+    numbers = {i: cell for i, cell in enumerate(row.cells) if is_number(cell)}
+    if len(rows) <= 3 or len(set(numbers.values())) <= 2:
+        return False  # So few values may be equal by chance.
+    others = [other for other in rows if other is not row]
+    return all(any(other.cell(i) == cell for other in others) for i, cell in numbers.items())
 
 
 def _is_remark(rows: list[Row], column: int) -> bool:

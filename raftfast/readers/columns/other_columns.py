@@ -53,7 +53,8 @@ _STARTS = re.compile(
 _TIMESTAMP_HEADING = re.compile(
     r"(?:t_|new.?)?(?:leader.?)?(?:elected|end|at)(?![a-z])", re.IGNORECASE
 )
-_CLOCK_MS = 60_000
+_PERCENTILE = re.compile(r"[pP]\d+[05]")
+_CLOCK_MS = 60_000  # By convention, steadily rising times beyond a minute are not elections.
 
 
 def join_duration_parts(table: TextTable, heading: Row) -> None:
@@ -66,33 +67,40 @@ def join_duration_parts(table: TextTable, heading: Row) -> None:
             stem = " ".join(word for word in words if word not in (units[0], "subsec", "tv"))
             parts[i] = stem, TIMES_MS[units[0]], units[0]
     for (i, (stem, large_ms, unit)), (j, (other, small_ms, _)) in permutations(parts.items(), 2):
-        if stem != other or not small_ms < large_ms <= 6e4 or unit == "min" and small_ms != 1e3:  # noqa: RUF021
+        # Beside any unit but seconds, "min" more likely means a minimum.
+        is_minimum = unit == "min" and small_ms != TIMES_MS["s"]
+        if stem != other or is_minimum or not small_ms < large_ms <= TIMES_MS["min"]:
             continue
         rows = [row for row in table.rows if is_number(row.cell(i)) or is_number(row.cell(j))]
         # Protocol buffers leave out a part that is 0.
         wholes = _values([row.cell(i) or "0" for row in rows])
         remainders = _values([row.cell(j) or "0" for row in rows])
-        if not wholes or not remainders:
+        if not _are_parts(wholes, large_ms, remainders, small_ms):
             continue
-        if any(whole % 1 for whole in wholes) or max(remainders) * small_ms >= large_ms:
-            continue
-        pairs = [
-            (whole * large_ms, rest * small_ms)
-            for whole, rest in zip(wholes, remainders, strict=True)
-        ]
-        if small_ms >= 1 and all(
-            whole_ms == round(rest_ms / large_ms) * large_ms for whole_ms, rest_ms in pairs
-        ):
-            continue  # One column repeats the other, rounded.
         table.notes.append(f"{heading.cells[i]} and {heading.cells[j]} are added")
-        for row, pair in zip(rows, pairs, strict=True):
+        for row, whole, remainder in zip(rows, wholes, remainders, strict=True):
             row.cells += [""] * (len(heading.cells) - len(row.cells))
-            row.cells[i] = f"{sum(pair):.6f}"
+            parts_ms = (whole * large_ms, remainder * small_ms)
+            row.cells[i] = f"{sum(parts_ms):.6f}"
         heading.cells[i] = f"{stem or 'duration'} (ms)"
         for row in (heading, *table.rows):
             del row.cells[j : j + 1]
         join_duration_parts(table, heading)
         return
+
+
+def _are_parts(
+    wholes: Sequence[float], large_ms: float, remainders: Sequence[float], small_ms: float
+) -> bool:
+    """Return whether two columns hold a whole number of large units, and the remainder."""
+    if not wholes or not remainders:
+        return False
+    if any(whole % 1 for whole in wholes) or max(remainders) * small_ms >= large_ms:
+        return False
+    # One column may merely repeat the other, rounded.
+    rounded = [round(remainder * small_ms / large_ms) for remainder in remainders]
+    is_copy = small_ms >= 1 and list(wholes) == rounded
+    return not is_copy
 
 
 def _is_unit_word(word: str) -> bool:
@@ -145,20 +153,17 @@ def check_individual_times(
             continue
         values = _values([cell.rstrip("% ") for cell in cells])
         are_bins = bool(values) and len(set(times)) == len(times)
-        are_labels = all(STATISTIC.fullmatch(cell) or _is_percentile(cell) for cell in cells)
         is_count = bool(words & _COUNTS) and words <= _COUNTS | _MAYBE_COUNTS | _RANKS
-        is_rank = (words & _RANKS or words <= _MAYBE_COUNTS) and len(values) > 2
-        # Sorted samples beside their ranks are still individual times.
-        is_rank = is_rank and not (_is_evenly_spaced(values) and len(values) > 20)
         has_steps = len(names) == 2 and _has_even_steps(times, name, cells, values)
         is_histogram = are_bins and (is_count or has_steps)
-        is_table = is_ordered and bool(is_rank or is_histogram)
-        is_table |= are_labels and len(set(cells)) == len(cells)
+        is_distribution = is_ordered and (is_histogram or _are_ranks(words, values))
+        is_table = is_distribution or _name_statistics(cells)
         may_be_table = (is_count and are_bins) or "percentile" in words
         if is_table or (option and may_be_table):
             problem = f"column {name} suggests a table of counts or percentiles"
             remedy = "give a file with one row for each measurement"
-            remedy += f", or confirm column {names[column]} with {option}" if option else ""
+            if option:
+                remedy += f", or confirm column {names[column]} with {option}"
             table.report_ambiguity(f"{problem}; {remedy}", is_table and option is not None)
 
 
@@ -193,8 +198,18 @@ def _has_even_steps(
     return not (COUNTER.fullmatch(name) or unit_words(name))
 
 
-def _is_percentile(label: str) -> bool:
-    return bool(STATISTIC_OR_NAME.fullmatch(label) or re.fullmatch(r"[pP]\d+[05]", label))
+def _are_ranks(heading_words: set[str], values: Sequence[float]) -> bool:
+    """Return whether a column seems to hold the ranks of a table of percentiles."""
+    if len(values) > 20 and _is_evenly_spaced(values):
+        return False  # Sorted samples beside their ranks are still individual times.
+    return len(values) > 2 and bool(heading_words & _RANKS or heading_words <= _MAYBE_COUNTS)
+
+
+def _name_statistics(cells: Sequence[str]) -> bool:
+    """Return whether each cell names a different statistic, such as "mean" or "p95"."""
+    patterns = (STATISTIC, STATISTIC_OR_NAME, _PERCENTILE)
+    are_names = all(any(pattern.fullmatch(cell) for pattern in patterns) for cell in cells)
+    return are_names and len(set(cells)) == len(cells)
 
 
 def _is_evenly_spaced(values: Sequence[float]) -> bool:

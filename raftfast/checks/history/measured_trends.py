@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
+from typing import NamedTuple
 
 import numpy as np
 
@@ -20,56 +21,82 @@ from .result import HistoryPoint, HistoryStep, Trend
 from .trend_points import build_points, implied_variances, proven_steps
 
 
+class _SharedChanges(NamedTuple):
+    """What the times of all runs show, whichever metric is tracked.
+
+    Attributes:
+        outliers: The versions whose single run stands out from both of its neighbours.
+        steps: The versions at which the times change.
+        is_drift: Whether a steady rise or fall fits the times better than those steps.
+    """
+
+    outliers: list[int]
+    steps: list[int]
+    is_drift: bool
+
+
 def measured_trends(
     name: str, runs: Mapping[int, Elections], metrics: Sequence[str]
 ) -> Iterator[Trend]:
     distinct = _distinct(runs)
     has_failures = any(run.failures for run in runs.values())
-    outliers: list[int] = []
-    shared: list[int] = []
-    have_drifted = False
+    shared = _SharedChanges(outliers=[], steps=[], is_drift=False)
     if any(_depends_on_times(metric) for metric in metrics):
         repeated = [before for before, after in pairwise(runs) if after not in distinct]
         outliers = find_outliers(distinct, repeated)
-        shared, have_drifted = shared_steps(_without(distinct, outliers))
+        steps, is_drift = shared_steps(_without(distinct, outliers))
+        shared = _SharedChanges(outliers, steps, is_drift)
     for metric in metrics:
         if metric == CENSORED and not has_failures:
             continue
-        # Count a failure as the same duration in every version.
-        longest_ms = max(run.sample.limit for run in runs.values())
-        sides = {i: _with_limit(run, metric, longest_ms) for i, run in runs.items()}
-        estimates = {i: _estimate(metric, side) for i, side in sides.items()}
-        points, values, bounds = build_points(estimates)
-        if not points:
-            continue
-        first, last = sides[points[0].version], sides[points[-1].version]
-        total: Difference | None = zero_difference(points[0].value)
-        if len(distinct) > 1:
-            total = difference_between(metric, first, last)
+        trend = _metric_trend(name, metric, runs, distinct, shared)
+        if trend is not None:
+            yield trend
 
-        named = Metric.of(metric)
-        known_steps = [] if named.is_share else shared
-        ignored = outliers if _depends_on_times(metric) else []
-        kept = [point for point in points if point.version not in ignored]
-        step_versions = metric_steps(metric, _without(distinct, ignored), known_steps)
-        if named.is_time and named.quantile is None:
-            step_versions = [
-                step
-                for step in step_versions
-                if step in known_steps or _levels_differ(kept, step_versions, step)
-            ]
-        step_versions = sorted({*step_versions, *_censoring_steps(kept, bounds)})
-        # The shared verdict is more precise, so only a clear jump of this metric overrules a drift.
-        if known_steps:
-            is_drift = have_drifted and _is_drift(kept, step_versions, free_steps=0)
-        else:
-            is_drift = _is_drift(kept, step_versions, free_steps=1)
-        steps = proven_steps(_steps(kept, step_versions), kept, bounds)
-        trend = Trend(name, metric, values, total, steps, False, bounds, outliers=ignored)
-        if is_drift and trend.has_changed:
-            # Drop the steps, because their positions within a drift are arbitrary.
-            trend = replace(trend, steps=[], is_drift=True)
-        yield trend
+
+def _metric_trend(
+    name: str,
+    metric: str,
+    runs: Mapping[int, Elections],
+    distinct: Mapping[int, Elections],
+    shared: _SharedChanges,
+) -> Trend | None:
+    """Return the values, steps and total change of one metric, or None if no run has the metric."""
+    # Count a failure as the same duration in every version.
+    longest_ms = max(run.sample.limit for run in runs.values())
+    sides = {version: _with_limit(run, metric, longest_ms) for version, run in runs.items()}
+    estimates = {version: _estimate(metric, side) for version, side in sides.items()}
+    points, values, bounds = build_points(estimates)
+    if not points:
+        return None
+    total: Difference | None = zero_difference(points[0].value)
+    if len(distinct) > 1:
+        total = difference_between(metric, sides[points[0].version], sides[points[-1].version])
+
+    named = Metric.of(metric)
+    known_steps = [] if named.is_share else shared.steps
+    outliers = shared.outliers if _depends_on_times(metric) else []
+    kept = [point for point in points if point.version not in outliers]
+    step_versions = metric_steps(metric, _without(distinct, outliers), known_steps)
+    if named.is_time and named.quantile is None:
+        step_versions = [
+            step
+            for step in step_versions
+            if step in known_steps or _levels_differ(kept, step_versions, step)
+        ]
+    step_versions = sorted({*step_versions, *_censoring_steps(kept, bounds)})
+
+    # The shared verdict is more precise, so only a clear jump of this metric overrules a drift.
+    if known_steps:
+        is_drift = shared.is_drift and _is_drift(kept, step_versions, free_steps=0)
+    else:
+        is_drift = _is_drift(kept, step_versions, free_steps=1)
+    steps = proven_steps(_steps(kept, step_versions), kept, bounds)
+    trend = Trend(name, metric, values, total, steps, False, bounds, outliers=outliers)
+    if is_drift and trend.has_changed:
+        # Drop the steps, because their positions within a drift are arbitrary.
+        return replace(trend, steps=[], is_drift=True)
+    return trend
 
 
 def _distinct(runs: Mapping[int, Elections]) -> dict[int, Elections]:

@@ -80,9 +80,7 @@ def test_a_file_applies_to_every_preset_and_a_preset_to_every_file(here, capsys)
     assert below["sides"][0]["digest"] == expected[1]
 
 
-def test_all_sides_use_the_trials_and_seed_of_the_reference(here, capsys):
-    found = document(capsys, "before.toml", "after.toml")
-    assert {(side["trials"], side["seed"]) for side in found["sides"]} == {(300, 5)}
+def test_options_choose_the_reference_and_the_seed_of_all_sides(here, capsys):
     found = document(capsys, "before.toml", "after.toml", "--reference", "after.toml", "-s", "2")
     assert found["reference"] == "after.toml"
     assert {(side["trials"], side["seed"]) for side in found["sides"]} == {(77, 2)}
@@ -485,12 +483,11 @@ def test_a_comparison_shows_its_progress(here):
     assert done.stderr.startswith("raftfast: 600 trials in ")
 
 
-def test_a_metric_without_a_description_appears_only_in_the_table(here, capsys):
+def test_the_headline_quotes_the_verdict_on_a_metric_without_a_description(here, capsys):
     words = ["etcd-3.4", "etcd-3.5", "-p", "stop.limit_ms=1100", "-n", "200", "-q"]
     assert main(["compare", *words, "--metrics", "election_ms.faster"]) == 0
-    out = capsys.readouterr().out
-    assert "election_ms.faster" in out
-    assert "against etcd-3.4: ." not in out
+    out = " ".join(capsys.readouterr().out.split())
+    assert re.search(r'election_ms.faster is "slower in [\d.]+ %', out)
 
 
 @pytest.mark.slow

@@ -178,7 +178,8 @@ def test_a_metric_needs_only_one_side_with_which_it_can_be_compared():
 @pytest.mark.parametrize(("band", "warns"), [(0.99, False), (1, True)])
 def test_a_band_that_looks_like_a_percentage_gets_a_warning(recwarn, band, warns):
     compare([200, 210], [205, 220], band=band)
-    assert any("% of the reference" in str(x.message) for x in recwarn) == warns
+    notices = [str(warning.message) for warning in recwarn if warning.category is Notice]
+    assert any(f"{100 * band:g} %" in notice for notice in notices) == warns
 
 
 @pytest.mark.parametrize(

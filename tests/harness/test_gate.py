@@ -286,7 +286,7 @@ def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, word
     verdict = raftfast.check(measured=new, against=old, strict=True)
     (result,) = (x for x in verdict.results if x.metric == "rate.leader_changed")
     assert (verdict.exit_code, result.status == "unchecked") == (code, before == size)
-    assert code == 0 or "shown a rise" not in result.words
+    assert code == 0 or "can reliably detect" not in result.words
     assert words in result.words
     assert ("every time" in " ".join(str(raftfast.compare(old, new)).split())) == (before == size)
 

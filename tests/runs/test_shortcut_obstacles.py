@@ -23,7 +23,7 @@ def test_every_condition_of_lanes_has_keys():
     fields = {*lane_config.BOTH, *lane_config.FIRST_TERM, *lane_config.ROUNDS} - {"every_event"}
     for field in fields:
         for key in obstacles.KEYS[field].split():
-            attrgetter(key)(scenario)
+            attrgetter(key)(scenario)  # This raises AttributeError unless the key exists.
 
 
 @pytest.mark.parametrize(

@@ -190,22 +190,21 @@ def test_control_characters_do_not_reach_the_terminal(file: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "statement",
+    ("statement", "read"),
     [
-        "DELETE FROM meta WHERE key = 'version'",
-        "UPDATE sample SET first = 'a'",
-        "UPDATE sample SET columns = 'a'",
-        "INSERT INTO part VALUES (0, 'a', x'00', 'b', 1, 2, 3, 4)",
-        "INSERT INTO session VALUES (9, 'a', 9e999, 1, 1, 1, '', '', '')",
-        "INSERT INTO failure VALUES (0, x'ff')",
-        "INSERT INTO failure VALUES (99, 'no such point')",
+        ("DELETE FROM meta WHERE key = 'version'", SweepResult.status),
+        ("UPDATE sample SET first = 'a'", lambda result: result.samples(0)),
+        ("UPDATE sample SET columns = 'a'", lambda result: result.samples(0)),
+        ("INSERT INTO part VALUES (0, 'a', x'00', 'b', 1, 2, 3, 4)", SweepResult.status),
+        ("INSERT INTO session VALUES (9, 'a', 9e999, 1, 1, 1, '', '', '')", SweepResult.status),
+        ("INSERT INTO failure VALUES (0, x'ff')", lambda result: result.failures),
+        ("INSERT INTO failure VALUES (99, 'no such point')", SweepResult.status),
     ],
 )
-def test_cells_of_the_wrong_type_are_reported_as_damaged(file: Path, statement: str) -> None:
+def test_cells_of_the_wrong_type_are_reported_as_damaged(file: Path, statement: str, read) -> None:
     change(file, statement)
-    with pytest.raises(InputError, match="is damaged"), SweepResult.open(file) as result:
-        assert result.status() and result.failures is not None
-        result.samples(0)
+    with SweepResult.open(file) as result, pytest.raises(InputError, match="is damaged"):
+        read(result)
 
 
 @pytest.mark.sampled

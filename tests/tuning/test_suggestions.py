@@ -75,4 +75,5 @@ def test_the_suggestion_to_give_the_number_of_members_works(tmp_path):
 @pytest.mark.follows("raftfast tune {} --stalls")
 def test_an_unreadable_log_gets_a_working_command(tmp_path):
     (log := tmp_path / "a.log").write_text("kafka has started\n", "utf-8")
+    # `text` asserts that the suggested command succeeds.
     text(*shlex.split(command("tune", str(log)).stderr.partition(": raftfast tune ")[2]))

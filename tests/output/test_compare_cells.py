@@ -84,8 +84,8 @@ def test_a_star_marks_the_better_side():
 
 
 def marks(*rows):
-    (column,) = sides(*rows).columns
-    return [text[0] if text[0] in "*~" else "" for text in column]
+    (column,) = sides(*rows).columns.values()
+    return [text[0] if text[0] in "*~" else "" for text in column.cells()]
 
 
 def test_the_highest_availability_is_best():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import compress
 
 from raftfast._util.wording import at_least, decimals, interval_text, joined, numbers
@@ -22,14 +22,17 @@ from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import RATE, Metric
 from .document import CodeText, Strong, Table
 
-_LEADING_MAX = 3
+_TIED_MAX = 3
+"""A headline names up to this many tied sides. By convention, more mean "no clear winner"."""
 BEST = "*"
 MAYBE = "~"
 CORRECTION_NOTE = "The verdicts are corrected for multiple comparisons, but the intervals are not."
 _CELL = 7
+"""Each end of an interval drops decimals to fit into this many characters, as tables are narrow."""
 _WIDE_TERMINAL = 90
 """A terminal of this width also has room for the p-values."""
 _SMALL = 0.1
+"""Below this percentage, two decimal places show fewer than two significant digits."""
 _PLACES_MAX = 8
 
 _THERE_IS = "there is"
@@ -244,12 +247,89 @@ def deadline(ms: float) -> str:
     return f"{ms / 1000:.12g} s" if ms >= 1000 else f"{ms:.12g} ms"
 
 
-class SideTable:
-    """The values of all scenarios, with a column for each metric.
+class MetricColumn:
+    """The values of one metric. Each list has an entry for each side, the reference first.
 
-    BEST marks the best value of a column, and MAYBE marks values that may be as good. A cell is
-    empty if the scenario has no such value, as with the mean when some elections never ended.
-    If `is_ranking` is true, the rows are sorted by the first column, the best first.
+    Attributes:
+        values: The values, with None for an unknown value, such as the mean of censored trials.
+        costs: The numbers by which the sides rank. The lowest cost is the best.
+        marks: BEST for the best side, MAYBE for the sides that may be as good, and otherwise "".
+        winner: The index of the side that is clearly the best, or None.
+        tied: The indices of the sides that tie for the first place, if other sides are behind them.
+    """
+
+    def __init__(
+        self,
+        metric: str,
+        rows: Sequence[Comparison | None],
+        costs: Sequence[float],
+        direct_ties: Sequence[bool] | None,
+        *,
+        is_first: bool,
+    ) -> None:
+        self._metric = metric
+        self._is_first = is_first
+        self.costs = costs
+        # Each row compares one side with the reference, so any row has the reference's value.
+        any_row = next(row for row in rows if row is not None)
+        self.values = [any_row.reference]
+        self._lower_bounds = [any_row.reference_at_least]
+        for row in rows:
+            self.values.append(row.value if row else None)
+            self._lower_bounds.append(row.value_at_least if row else None)
+
+        marks = self._ranking_marks(rows, direct_ties)
+        is_tie = MAYBE in marks
+        self.marks = [
+            "" if number is None else mark for mark, number in zip(marks, self.values, strict=True)
+        ]
+        self.winner: int | None = None
+        self.tied: list[int] = []
+        if is_tie and not all(self.marks):
+            self.tied = [side for side, mark in enumerate(self.marks) if mark]
+        if not is_tie and BEST in self.marks:
+            self.winner = self.marks.index(BEST)
+
+    def _ranking_marks(
+        self, rows: Sequence[Comparison | None], direct_ties: Sequence[bool] | None
+    ) -> list[str]:
+        metric = Metric.of(self._metric)
+        if metric.winner is not None or metric.statistic == "max":
+            # It does not matter which server wins an election, and a maximum is mostly noise.
+            return [""] * len(self.costs)
+        if direct_ties and metric.quantile and not self._is_first:
+            # No verdict stands beside this column, and the direct tests need no reference.
+            return _marks(self.costs, direct_ties)
+        return _marks(self.costs, _may_be_best(rows, self.costs, direct_ties))
+
+    def cells(self) -> list[str]:
+        """Return the text of each value, after its mark."""
+        cells = []
+        for side, mark in enumerate(self._shown_marks()):
+            cells.append(mark + value(self._metric, self.values[side], self._lower_bounds[side]))
+        return cells
+
+    def _shown_marks(self) -> list[str]:
+        """Give equal values the same mark. A later column gets none if most sides have one."""
+        marked = sum(mark != "" for mark in self.marks)
+        if not self._is_first and 2 * marked > len(self.marks) + 1:
+            return [""] * len(self.marks)
+        lowest = min(self.costs)
+        marks_and_costs = zip(self.marks, self.costs, strict=True)
+        return [BEST if mark and cost == lowest else mark for mark, cost in marks_and_costs]
+
+
+class SideTable:
+    """The values of all sides, with a column for each metric.
+
+    `ties` says for each metric which sides tie with the best side in a direct test.
+
+    Attributes:
+        names: The label of each side, the reference first.
+        metrics: The metrics in the order of their columns.
+        order: The indices of the sides from top to bottom. If `is_ranking` is true, the side
+            that is best in the first metric comes first.
+        best: For the name of each clear winner, the metrics in which it wins.
     """
 
     def __init__(
@@ -263,81 +343,56 @@ class SideTable:
         ties: Mapping[str, Sequence[bool]] | None = None,
         main_time: str = "election_ms",
     ) -> None:
-        rows = by_metric(pair.rows for pair in pairs)
-        self.metrics = [
-            metric for metric in by_metric(map(shown, pairs)) if metric not in PAIRWISE_METRICS
-        ]
-        usual = {metric: place for place, metric in enumerate(metric_names())}
-        self.metrics.sort(key=lambda metric: usual.get(metric, len(usual)))
-        self.metrics.sort(key=lambda metric: Metric.of(metric).column != main_time)
-        self.metrics.sort(key=lambda metric: metric == "rate.censored")
-        # If only some scenarios have censored trials, their restricted means come last.
-        self.metrics.sort(
-            key=lambda metric: (
-                metric != unrestricted_name(metric) and unrestricted_name(metric) in rows
-            )
-        )
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
-        self.columns: list[list[str]] = []
-        self.marks: dict[str, list[str]] = {}
-        self.values: dict[str, list[float | None]] = {}
+        rows = by_metric(pair.rows for pair in pairs)
+        shown_rows = by_metric(shown(pair) for pair in pairs)
+        self.metrics = [metric for metric in shown_rows if metric not in PAIRWISE_METRICS]
+        self.metrics.sort(key=lambda metric: _column_order(metric, main_time, rows.keys()))
+
+        self.columns: dict[str, MetricColumn] = {}
         self.best: dict[str, list[str]] = {}
-        self.leading: list[str] = []  # The sides that tie in the first metric, ahead of others.
-        self.order = list(range(len(self.names)))
         for metric in self.metrics:
-            column = rows[metric]
-            first_row = next(row for row in column if row is not None)
-            values = [first_row.reference, *(row.value if row else None for row in column)]
             costs = side_costs(pairs, metric)
             direct_ties = ties[metric] if ties else None
-            if direct_ties and self.columns and Metric.of(metric).quantile:
-                # No verdict stands beside this column, and the direct tests need no reference.
-                marks = _marks(costs, direct_ties)
-            else:
-                marks = _marks(costs, _may_be_best(column, costs, direct_ties))
-            if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
-                # Mark nothing, because no winner is preferable and a maximum is mostly noise.
-                marks = [""] * len(marks)
-            if is_ranking and not self.columns:
-                self.order.sort(key=costs.__getitem__)
-            is_unclear = MAYBE in marks
-            marks = [
-                "" if number is None else mark for mark, number in zip(marks, values, strict=True)
-            ]
-            self.marks[metric] = marks
-            self.values[metric] = values
-            if is_unclear:
-                if not self.columns and not all(marks):
-                    self.leading = list(compress(self.names, marks))
-            elif BEST in marks:
-                self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
-            bounds = [first_row.reference_at_least]
-            bounds += [row.value_at_least if row else None for row in column]
-            shown_marks = _shown_marks(marks, costs, is_first=not self.columns)
-            cells = zip(shown_marks, values, bounds, strict=True)
-            self.columns.append(
-                [mark + value(metric, number, least) for mark, number, least in cells]
-            )
+            is_first = metric == self.metrics[0]
+            column = MetricColumn(metric, rows[metric], costs, direct_ties, is_first=is_first)
+            self.columns[metric] = column
+            if column.winner is not None:
+                self.best.setdefault(self.names[column.winner], []).append(metric)
+
+        self.order = list(range(len(self.names)))
+        if is_ranking and self.metrics:
+            first_column = self.columns[self.metrics[0]]
+            self.order.sort(key=lambda side: first_column.costs[side])
 
     def best_sentence(self) -> str:
         """Return up to two sentences on the best sides, beginning with the first metric."""
-        parts = [f"{name} has {_superlatives(metrics)}." for name, metrics in self.best.items()]
-        first = self.metrics[:1]
-        if 1 < len(self.leading) <= _LEADING_MAX:
-            parts.insert(0, f"{joined(self.leading, 'or')} has {_superlatives(first)}.")
-        elif not any(metrics[:1] == first for metrics in self.best.values()):
-            parts.insert(0, f"There is no clear winner for {listed(first, in_prose=True)}.")
-        return " ".join(parts[:2])
+        sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
+        first_metric = self.metrics[:1]
+        first_column = next(iter(self.columns.values()), None)
+        if first_column and first_column.winner is not None:
+            return " ".join(sentences[:2])
+        if first_column and 1 < len(first_column.tied) <= _TIED_MAX:
+            names = [self.names[side] for side in first_column.tied]
+            opening = f"{joined(names, 'or')} has {_superlatives(first_metric)}."
+        else:
+            opening = f"There is no clear winner for {listed(first_metric, in_prose=True)}."
+        return " ".join([opening, *sentences[:1]])
 
 
-def _shown_marks(marks: Sequence[str], costs: Sequence[float], *, is_first: bool) -> list[str]:
-    """Give equal values the same mark. A later column gets none if most sides would have one."""
-    if not is_first and 2 * sum(map(bool, marks)) > len(marks) + 1:
-        return [""] * len(marks)
-    least = min(costs)
-    return [
-        BEST if mark and cost == least else mark for mark, cost in zip(marks, costs, strict=True)
-    ]
+def _column_order(metric: str, main_time: str, compared: Collection[str]) -> tuple[int, ...]:
+    """Return the key that sorts the columns. Each of its elements outranks the next."""
+    unrestricted = unrestricted_name(metric)
+    usual_order = list(metric_names())
+    return (
+        # If only some sides have censored trials, their restricted means come last.
+        metric != unrestricted and unrestricted in compared,
+        # The rate of censored trials follows the other metrics.
+        metric == "rate.censored",
+        # The statistics of the primary metric come first.
+        Metric.of(metric).column != main_time,
+        usual_order.index(metric) if metric in usual_order else len(usual_order),
+    )
 
 
 def _superlatives(metrics: Sequence[str]) -> str:

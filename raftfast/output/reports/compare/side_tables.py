@@ -86,7 +86,7 @@ class SideTables:
         heading = metric
         if is_rate(metric):
             heading = f"{metrics.rate_name(metric)}.%" if self._width else f"{metric} (%)"
-        return CodeText(heading), list(self._sides.columns[self._sides.metrics.index(metric)])
+        return CodeText(heading), self._sides.columns[metric].cells()
 
     def _differences(self, metric: str) -> list[Column]:
         heading, values = self._values(metric)
@@ -110,7 +110,7 @@ class SideTables:
 
     def _legend(self, compared: Sequence[str]) -> list[Item]:
         notes: list[Item] = []
-        marks = {mark for column_marks in self._sides.marks.values() for mark in column_marks}
+        marks = {mark for column in self._sides.columns.values() for mark in column.marks}
         if BEST in marks:
             maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
             notes.append(Aside(f"{BEST} best{maybe}"))

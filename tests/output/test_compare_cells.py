@@ -97,9 +97,16 @@ def test_the_highest_availability_is_best():
 
 
 def test_the_best_scenario_of_each_metric_is_identified():
-    assert sides(row()).best_sentence() == "b has the shortest election time (mean)."
+    assert sides(row()).best_sentence().text == "b has the shortest election time (mean)."
     close = row(), row(value=91.0, ci95=(-11.0, -7.0))
-    assert sides(*close).best_sentence() == "b or c has the shortest election time (mean)."
+    assert sides(*close).best_sentence().text == "b or c has the shortest election time (mean)."
+
+
+def test_only_a_name_keeps_its_case_after_the_restriction_to_a_new_cluster():
+    slower = row(value=110.0, ci95=(8.0, 12.0), verdict="higher")
+    assert ", The Old has" in sides(slower, reference="The Old").best_sentence().in_new_cluster()
+    undecided = row(value=99.0, ci95=(-5.0, 3.0), verdict="undecided")
+    assert ", there is no" in sides(undecided).best_sentence().in_new_cluster()
 
 
 def test_the_sentence_has_differences_then_equal_and_undecided_metrics():

@@ -20,6 +20,7 @@ from raftfast.comparisons.verdicts import percent
 from raftfast.runs.long_run.expectation import FAILOVERS
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import RATE, Metric
+from .descriptions import Finding
 from .document import CodeText, Strong, Table
 
 _TIED_MAX = 3
@@ -365,19 +366,19 @@ class SideTable:
             first_column = self.columns[self.metrics[0]]
             self.order.sort(key=lambda side: first_column.costs[side])
 
-    def best_sentence(self) -> str:
+    def best_sentence(self) -> Finding:
         """Return up to two sentences on the best sides, beginning with the first metric."""
         sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
         first_metric = self.metrics[:1]
         first_column = next(iter(self.columns.values()), None)
         if first_column and first_column.winner is not None:
-            return " ".join(sentences[:2])
+            return Finding(" ".join(sentences[:2]), begins_with_name=True)
         if first_column and 1 < len(first_column.tied) <= _TIED_MAX:
             names = [self.names[side] for side in first_column.tied]
             opening = f"{joined(names, 'or')} has {_superlatives(first_metric)}."
-        else:
-            opening = f"There is no clear winner for {listed(first_metric, in_prose=True)}."
-        return " ".join([opening, *sentences[:1]])
+            return Finding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
+        opening = f"There is no clear winner for {listed(first_metric, in_prose=True)}."
+        return Finding(" ".join([opening, *sentences[:1]]))
 
 
 def _column_order(metric: str, main_time: str, compared: Collection[str]) -> tuple[int, ...]:

@@ -11,7 +11,17 @@ from raftfast._util.wording import counted, decimals, duration, joined, percent
 from raftfast.comparisons.elections import CENSORED, further_column
 from raftfast.comparisons.failovers import Failovers
 from raftfast.output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
-from raftfast.output.reports.document import Chart, Document, Figure, Item, Report, Strong, Table
+from raftfast.output.reports.document import (
+    MARKUP,
+    Chart,
+    Document,
+    Figure,
+    Item,
+    Medium,
+    Report,
+    Strong,
+    Table,
+)
 from raftfast.output.reports.run import quantile_table, statistic_rows
 from raftfast.readers.method import LEADER_CHANGED, RESTARTS
 from raftfast.statistics.intervals import PERCENTILES
@@ -135,11 +145,11 @@ class FailoversReport(Report):
         self.elections = measured.elections
         self.main = "failover_ms" if self.elections.has_distinct("failover_ms") else "election_ms"
 
-    def document(self, width: int | None = None) -> Document:
-        sections = self._stalls() if self.are_stalls else self._times(width)
+    def document(self, medium: Medium = MARKUP) -> Document:
+        sections = self._stalls() if self.are_stalls else self._times(medium)
         notes = list(caveats(self.measured))
         return Document(
-            [[Strong(self._headline())], *sections, notes, self.repeat(width)], [self._about()]
+            [[Strong(self._headline())], *sections, notes, self.repeat(medium)], [self._about()]
         )
 
     def json(self) -> object:
@@ -199,7 +209,7 @@ class FailoversReport(Report):
             texts.append(f"The first write succeeded after {median}{write_ms:.0f} ms.")
         return " ".join(texts)
 
-    def _times(self, width: int | None) -> list[list[Item]]:
+    def _times(self, medium: Medium) -> list[list[Item]]:
         times_ms = self.elections.sample_of(self.main).by_trial
         metrics = self.summary["metrics"]
         shown = (self.main, "election_ms", "followed_ms", "committed_ms")
@@ -210,7 +220,7 @@ class FailoversReport(Report):
             for name, level in PERCENTILES.items()
             if len(times_ms) * min(level, 1 - level) >= 0.999
         ]
-        sections = [quantile_table(entries, width, ("mean", *names))]
+        sections = [quantile_table(entries, medium, ("mean", *names))]
         edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
         if (counts > 0).sum() > 1:
             title = f"{self.main} of {counted(int(counts.sum()), 'election')}"

@@ -12,11 +12,13 @@ from raftfast.comparisons.failovers import Failovers
 from raftfast.output.reports.compare.elections import defects
 from raftfast.output.reports.descriptions import shell
 from raftfast.output.reports.document import (
+    MARKUP,
     CodeText,
     Document,
     Figure,
     Item,
     Lines,
+    Medium,
     Report,
     Strong,
     Table,
@@ -40,7 +42,7 @@ class FaultSuiteReport(Report):
         self.result = result
         self.names = [variant.name for variant in result.variants]
 
-    def document(self, width: int | None = None) -> Document:
+    def document(self, medium: Medium = MARKUP) -> Document:
         # Number the variants, because their names are often long paths that differ in a few
         # letters.
         numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]

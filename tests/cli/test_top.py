@@ -47,7 +47,7 @@ def ranking(
 def table(found: BestPoints) -> list[str]:
     """The lines on a terminal."""
     report = Report()
-    report.document = lambda width=None: Document(sections(found, WIDTH))  # type: ignore[method-assign]
+    report.document = lambda medium: Document(sections(found, WIDTH))  # type: ignore[method-assign]
     return text(report).splitlines()
 
 

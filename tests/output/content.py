@@ -1,6 +1,8 @@
 """Checks what a report says, apart from its format."""
 
-from raftfast.output.reports.document import Chart, Lines, Table
+from raftfast.output.reports.document import Chart, Lines, Medium, Table
+
+TERMINAL = Medium.terminal(80)
 
 
 def _text(item):
@@ -11,11 +13,11 @@ def _text(item):
     return str(item.samples) if isinstance(item, Chart) else item
 
 
-def assert_says(report, expected, lacks=(), width=80):
+def assert_says(report, expected, lacks=(), medium=TERMINAL):
     """A report, or its sections, has these passages in order. "..." separates the passages, "|"
     the cells of a table, and "/" ends a row."""
     if not isinstance(report, list):
-        document = report.document(width)
+        document = report.document(medium)
         report = [document.about, *document.sections]
     rest = whole = " ".join(" ".join(_text(x) for section in report for x in section).split())
     for passage in " ".join(expected.split()).split(" ... "):

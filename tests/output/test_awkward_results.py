@@ -10,7 +10,7 @@ import pytest
 import raftfast
 from raftfast.output.formats import table
 from raftfast.output.pages.notebook import report
-from raftfast.output.reports.document import Strong, Table
+from raftfast.output.reports.document import Medium, Strong, Table
 from raftfast.tuning.places import texts
 from tests.support.command import raftfast as command
 from tests.support.examples import examples
@@ -55,7 +55,11 @@ def names(draw):
 
 def checked_text(result):
     """Assert what holds for every report, and return its text."""
-    items = [item for section in report(result).document(80).sections for item in section]
+    items = [
+        item
+        for section in report(result).document(Medium.terminal(80)).sections
+        for item in section
+    ]
     tables = [item for item in items if isinstance(item, Table)]
     cells = " ".join(cell for one in tables for row in one.rows for cell in row)
     shown = [*map(float, NUMBER.findall(cells))]

@@ -11,12 +11,14 @@ from raftfast.output import formats
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.reports.document import (
+    MARKUP,
     Aside,
     Chart,
     CodeText,
     Document,
     Heading,
     Lines,
+    Medium,
     Report,
     Strong,
     Table,
@@ -31,14 +33,14 @@ class Named(Report):
 
     command = ("raftfast", "run", "my file")
 
-    def document(self, width: int | None = None) -> Document:
+    def document(self, medium: Medium = MARKUP) -> Document:
         rows = [[CodeText(f"{NAME} (%)"), "1.5"], ["  low", "1.2"]]
         return Document(
             [
                 [Strong(f"{NAME} is best."), NAME],
                 [Heading(NAME), Table([NAME, CodeText("election_ms.p99")], rows), Aside(NAME)],
                 [Chart("times", [0.0, 1.0, 2.0], [[1, 3]]), Lines([NAME], "sh"), Lines([NAME])],
-                self.repeat(width),
+                self.repeat(medium),
             ],
             [NAME, "2 trials"],
         )
@@ -82,7 +84,7 @@ def test_text_fits_the_terminal(columns: int, monkeypatch: pytest.MonkeyPatch) -
     wide = Document([[Table(names, [names])]])
     for document in (words, wide):
         report = Report()
-        monkeypatch.setattr(report, "document", lambda width, one=document: one)
+        monkeypatch.setattr(report, "document", lambda medium, one=document: one)
         lines = table.text(report).splitlines()
         assert max(map(len, lines)) <= columns
     assert sum(line.startswith("column0") for line in lines) == 2 * (1 + lines.count(""))

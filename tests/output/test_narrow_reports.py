@@ -13,7 +13,7 @@ from raftfast._util.wording import shorten
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.pages.notebook import report
-from raftfast.output.reports.document import Hint, Listing, Table
+from raftfast.output.reports.document import MARKUP, Hint, Listing, Medium, Table
 from raftfast.output.reports.sweep.best_points import BestPointsReport
 from raftfast.output.reports.sweep.report import SweepReport
 from raftfast.sweeps.analysis.best_points import best_points
@@ -80,11 +80,11 @@ def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch
     cases += [(draw.choice(reports()), draw.randint(60, 120)) for _ in range(examples(20))]
     for (shown, sides), form in cases:
         text = rendered(shown, form, monkeypatch)
-        width = form if isinstance(form, int) else None
+        medium = Medium.terminal(form) if isinstance(form, int) else MARKUP
         assert "…" not in text, text
         for cells in sides:
             assert has_line_with(text, cells) or cells[0] in " ".join(text.split()), (cells, text)
-        items = [item for section in shown.document(width).sections for item in section]
+        items = [item for section in shown.document(medium).sections for item in section]
         for one in (item for item in items if isinstance(item, Table)):
             keys = [tuple(row[k] for k in one.keys) for row in one.rows]
             assert len(set(keys)) == len(keys) or "threshold" in one.header, text
@@ -92,8 +92,8 @@ def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch
                 assert has_line_with(text, row_keys), (row_keys, text)
                 needed = " ".join(cell for k, cell in enumerate(row) if k not in one.spare)
                 assert set(NUMBER.findall(needed)) <= set(NUMBER.findall(text)), (row, text)
-        if width:
-            assert max(map(len, text.splitlines())) <= width, text
+        if medium.is_terminal:
+            assert max(map(len, text.splitlines())) <= medium.width, text
 
 
 def lines_of(items, width, monkeypatch):

@@ -14,7 +14,7 @@ from raftfast._util import cores
 from raftfast.cli.options import format_option
 from raftfast.cli.output import show
 from raftfast.output import formats
-from raftfast.output.reports.document import Item, Listing, Table
+from raftfast.output.reports.document import Item, Listing, Medium, Table
 from raftfast.version import VERSION
 
 _BUILDERS = {"GCC": rb"GCC: \([^)\0]*\) ([\w.+-]+)", "clang": rb"clang version ([\w.+-]+)"}
@@ -32,8 +32,8 @@ def command() -> None:
     facts = _facts()
     rows = [[name, "unknown" if value is None else str(value)] for name, value in facts.items()]
 
-    def items(width: int | None) -> list[Item]:
-        header = [] if width else ["", "raftfast"]
+    def items(medium: Medium) -> list[Item]:
+        header = [] if medium.is_terminal else ["", "raftfast"]
         return [Table(header, rows, (0, 1))]
 
     show(Listing(items, facts, (["name", "value"], rows)))

@@ -92,7 +92,7 @@ def _show_preset(name: str) -> None:
     json = {**fields, "caveats": about.caveats}
     csv = list(fields), [list(fields.values())]
     formats.use_utf8()  # Scenario files must be in UTF-8.
-    show(Listing(lambda width: terminal if width else document, json, csv))
+    show(Listing(lambda medium: terminal if medium.is_terminal else document, json, csv))
 
 
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
@@ -131,4 +131,5 @@ def _list(presets: Mapping[str, About], lists_all: bool) -> None:
         for name, about in presets.items()
     ]
     csv = list(entries[0]), [list(entry.values()) for entry in entries]
-    show(Listing(lambda width: terminal if width else document, {"presets": entries}, csv))
+    json = {"presets": entries}
+    show(Listing(lambda medium: terminal if medium.is_terminal else document, json, csv))

@@ -15,7 +15,16 @@ from raftfast.cli.options import format_option
 from raftfast.cli.output import show
 from raftfast.output import formats
 from raftfast.output.reports.descriptions import WIDTH
-from raftfast.output.reports.document import Aside, CodeText, Heading, Lines, Listing, Strong, Table
+from raftfast.output.reports.document import (
+    Aside,
+    CodeText,
+    Heading,
+    Lines,
+    Listing,
+    Medium,
+    Strong,
+    Table,
+)
 
 if TYPE_CHECKING:
     from raftfast.output.reports.document import Item
@@ -79,10 +88,10 @@ def command(name: str | None, verbose: bool) -> None:
 
     named, entries = strategy_catalog.find_all(name)
 
-    def items(width: int | None) -> list[Item]:
+    def items(medium: Medium) -> list[Item]:
         if name is not None:
-            return [_toml(named, entries)] if width else _sections(named, entries)
-        if width:
+            return [_toml(named, entries)] if medium.is_terminal else _sections(named, entries)
+        if medium.is_terminal:
             return _list(named, entries if verbose else ())
         return [_named_table(named), _table(entries), *_pareto_table()]
 

@@ -21,7 +21,7 @@ from raftfast.runs.long_run.expectation import FAILOVERS
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import RATE, Metric
 from .descriptions import Finding
-from .document import CodeText, Strong, Table
+from .document import CodeText, Medium, Strong, Table
 
 _TIED_MAX = 3
 """A headline names up to this many tied sides. By convention, more mean "no clear winner"."""
@@ -114,11 +114,11 @@ def need_correction_note(rows: Iterable[Comparison]) -> bool:
     return any(row.verdict == "undecided" and row.p < ALPHA <= row.p_corrected for row in rows)
 
 
-def verdict_cell(row: Comparison, width: int | None) -> str:
+def verdict_cell(row: Comparison, medium: Medium) -> str:
     """Return the verdict as a phrase. A terminal shows only clear differences in full."""
     if row.verdict in ("lower", "higher"):
         return Strong(row._shown_words)
-    if not width:
+    if not medium.is_terminal:
         return row.words
     return "needs more trials" if row.needs_more_trials else row.verdict
 
@@ -141,12 +141,12 @@ def is_failover(name: str) -> bool:
     return Metric.of(name).column in FAILOVERS
 
 
-def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None) -> Table:
+def details(rows: Iterable[Comparison], names: Sequence[str], medium: Medium) -> Table:
     """Return a table with both values, the difference and the verdict of each metric.
 
     `names` are the names of the reference and of the other side.
     """
-    has_p = width is None or width >= _WIDE_TERMINAL
+    has_p = medium.width >= _WIDE_TERMINAL
     cells = []
     for row in rows:
         name = row.metric
@@ -157,11 +157,11 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
             value(row.metric, row.value, row.value_at_least),
         ]
         p_cell = [p_value(row)] if has_p else []
-        cells.append([CodeText(name), *both, difference(row), *p_cell, verdict_cell(row, width)])
+        cells.append([CodeText(name), *both, difference(row), *p_cell, verdict_cell(row, medium)])
     header = ["", *names, "difference (95 %)"]
     if has_p:
         header.append("p")
-    header.append("" if width else "verdict")
+    header.append("" if medium.is_terminal else "verdict")
     return Table(header, cells, (0, -1), 1, is_prose=True)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from raftfast.runs.traces.events import TraceEvent
 from raftfast.runs.traces.timeline import timeline
 from raftfast.runs.traces.trace import Transcript
-from .document import Document, Figure, Lines, Report, Strong, Table
+from .document import MARKUP, Document, Figure, Lines, Medium, Report, Strong, Table
 
 _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
 
@@ -22,9 +22,9 @@ class TraceReport(Report):
     transcript: Transcript
     has_terms: bool = True
 
-    def document(self, width: int | None = None) -> Document:
+    def document(self, medium: Medium = MARKUP) -> Document:
         trace = self.transcript
-        if width:
+        if medium.is_terminal:
             lines = trace.summary_lines() if self.has_terms else trace.lines()
             return Document([[Lines(lines, indent=0)]])
         if self.has_terms:
@@ -36,7 +36,7 @@ class TraceReport(Report):
             rows = [[f"{event.at_ms:.6f}", event.place(), event.words()] for event in trace.events]
             table = Table(["ms", "server", "event"], rows, (1, 2))
         finding = Strong(timeline(trace).finding)
-        return Document([[finding], [table] if rows else [], self.repeat(width)], [trace.heading])
+        return Document([[finding], [table] if rows else [], self.repeat(medium)], [trace.heading])
 
     def json(self) -> object:
         terms = {"summary": [term.to_dict() for term in self.transcript.summary()]}

@@ -10,6 +10,7 @@ import pytest
 import raftfast
 from raftfast.checks.history.result import History, HistoryPoint, HistoryStep, Trend, Version
 from raftfast.output.reports.check.history import HistoryReport
+from raftfast.output.reports.document import Medium
 from raftfast.statistics.differences import Difference
 
 
@@ -56,7 +57,7 @@ def test_a_terminal_shows_the_eight_largest_steps_in_their_order():
     factors = [1, 1.5, 1.01, 0.5, 1.2, 1.3, 0.98, 0.9, 1.4, 1.25, 2]
     other = trend([10] * 6 + [19] * 5, "messages.mean")
     both = report(trend((100 * np.cumprod(factors)).tolist()), other)
-    _, about, (_, table, note) = both.document(80).as_page()
+    _, about, (_, table, note) = both.document(Medium.terminal(80)).as_page()
     assert about == "b.json: 11 versions, from v0 (day 0) to v10 (day 10)."
     assert [row[0] for row in table.rows] == [f"v{i}" for i in (1, 3, 4, 5, 6, 8, 9, 10)]
     assert table.rows[4] == ["v6", "-2.0 %", "+90.0 %", "Edit 6"]

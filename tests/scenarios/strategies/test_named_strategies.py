@@ -15,6 +15,7 @@ from raftfast import InputError, Scenario
 from raftfast.output.reports import metrics
 from raftfast.output.reports.compare.report import ComparisonReport
 from raftfast.output.reports.compare.side_tables import SideTables
+from raftfast.output.reports.document import Medium
 from raftfast.scenarios import preset
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from tests.support.command import raftfast as command
@@ -252,7 +253,7 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             if cell is not None and row["metric"] not in metrics.PAIRWISE_METRICS:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
-    table = SideTables(report.summary, report.compared.pairs, 80).values()[0]
+    table = SideTables(report.summary, report.compared.pairs, Medium.terminal(80)).values()[0]
     for name, *cells in table.rows:
         for metric, cell in zip(
             report.summary.sides(report.compared.pairs).metrics, cells, strict=True

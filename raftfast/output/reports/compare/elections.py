@@ -28,11 +28,13 @@ from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
 from raftfast.comparisons.result import can_estimate
 from raftfast.comparisons.verdicts import round_up_trials
 from raftfast.output.reports.document import (
+    MARKUP,
     Chart,
     CodeText,
     Document,
     Figure,
     Item,
+    Medium,
     Report,
     Strong,
     Table,
@@ -161,10 +163,10 @@ class FilesReport(Report):
             if side.times is not None
         )
 
-    def document(self, width: int | None = None) -> Document:
+    def document(self, medium: Medium = MARKUP) -> Document:
         gate = self._gate()
         sections = [gate] if gate else []
-        first, *headings = self._headings(width)
+        first, *headings = self._headings(medium)
         for other, heading in zip(self.others, headings, strict=True):
             names = [first, heading]
             if self.terms is not _ELECTION_TERMS:
@@ -188,7 +190,7 @@ class FilesReport(Report):
                 [_histograms((self.first, other), names, self.terms)] if has_chart else [],
             ]
         sections.append(list(self._notes()))
-        return Document([*sections, self.repeat(width)], [self._sizes()])
+        return Document([*sections, self.repeat(medium)], [self._sizes()])
 
     def _gate(self) -> list[Item]:
         return []
@@ -252,15 +254,15 @@ class FilesReport(Report):
         each = " to ".join(dict.fromkeys(f"{size:,}" for size in (sizes[0], sizes[-1])))
         return draw_measured_in_rows(sides, metrics, title, f"{each} {self.noun}s each")
 
-    def _headings(self, width: int | None) -> list[str]:
+    def _headings(self, medium: Medium) -> list[str]:
         """Return a heading for each side, without folders if the files' names differ."""
         paths = [side.path for side in (self.first, *self.others)]
         names = [os.path.basename(path) for path in paths]
         if len(set(names)) < len(names) or "=" in paths[0]:
             names = paths
-        if not width:
+        if not medium.is_terminal:
             return names
-        return shorten_all(names, max(8, (width - _OTHER_COLUMNS) // 2))
+        return shorten_all(names, max(8, (medium.width - _OTHER_COLUMNS) // 2))
 
     def _notes(self) -> Iterator[str]:
         if need_correction_note(row for other in self.others for row in self._shown(other)):

@@ -10,7 +10,16 @@ from raftfast._util.command_lines import quoted
 from raftfast._util.wording import between, counted, decimals, joined, number, numbers
 from raftfast.comparisons.verdicts import SIGNIFICANT, excludes_zero
 from raftfast.output.reports.descriptions import describe
-from raftfast.output.reports.document import CodeText, Document, Item, Report, Strong, Table
+from raftfast.output.reports.document import (
+    MARKUP,
+    CodeText,
+    Document,
+    Item,
+    Medium,
+    Report,
+    Strong,
+    Table,
+)
 from raftfast.readers.reading import readings
 from raftfast.statistics.intervals import trials_for
 
@@ -55,7 +64,7 @@ def _verdict_clauses(fit: Fit) -> list[str]:
     return clauses
 
 
-def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
+def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
     """Return the sections of `FitReport` for one file."""
     (name, result, best), *others = fit.fits
     medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, 10)
@@ -82,7 +91,7 @@ def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
         f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p_value(best)})."
     )
-    if not width:
+    if not medium.is_terminal:
         first.reverse()  # An HTML report must begin with its headline.
     rows = [_quantile_row(row) for row in _estimable(best)]
     return [*first, [Table(header, rows)], [distance]]
@@ -135,9 +144,9 @@ class FitReport(Report):
 
     fits: Sequence[Fit]
 
-    def document(self, width: int | None = None) -> Document:
-        sections = [section for fit in self.fits for section in _sections(fit, width)]
-        return Document([*sections, self.repeat(width)])
+    def document(self, medium: Medium = MARKUP) -> Document:
+        sections = [section for fit in self.fits for section in _sections(fit, medium)]
+        return Document([*sections, self.repeat(medium)])
 
     def json(self) -> object:
         read = {reading.file: [reading.json()] for reading in readings()}
@@ -173,7 +182,7 @@ class ChangesReport(FitReport):
     def shares(self) -> list[tuple[str, str, Difference]]:
         return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
 
-    def document(self, width: int | None = None) -> Document:
+    def document(self, medium: Medium = MARKUP) -> Document:
         sections: list[Sequence[Item]] = []
         for path, name, share in self.shares:
             measured = 100 * (share.value or 0)
@@ -185,7 +194,7 @@ class ChangesReport(FitReport):
                 f"fractions {verb} clearly."
             )
             sections.append([finding])
-        return Document([*sections, self.repeat(width)])
+        return Document([*sections, self.repeat(medium)])
 
     def json(self) -> object:
         header, rows = self.csv()

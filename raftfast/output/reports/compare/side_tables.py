@@ -8,7 +8,7 @@ from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.metrics import is_rate, unrestricted_name
 from raftfast.comparisons.result import PairwiseResult
 from raftfast.output.reports import metrics
-from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Table, TwoLines
+from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Medium, Table, TwoLines
 from raftfast.output.reports.metrics import BEST, MAYBE
 from raftfast.statistics.metric import Metric
 from .summary import ComparisonSummary, Pairs
@@ -23,10 +23,10 @@ Column = tuple[str, list[str]]
 class SideTables:
     """The values of all sides, and their differences from the reference."""
 
-    def __init__(self, summary: ComparisonSummary, pairs: Pairs, width: int | None) -> None:
+    def __init__(self, summary: ComparisonSummary, pairs: Pairs, medium: Medium) -> None:
         self._summary = summary
         self._pairs = pairs
-        self._width = width
+        self._medium = medium
         self._sides = summary.sides(pairs)
 
     def values(self) -> list[Item]:
@@ -40,7 +40,7 @@ class SideTables:
             for name in shown
             if name == unrestricted_name(name) or unrestricted_name(name) not in shown
         ]
-        per_table = 1 if self._width else _COMPARED_IN_HTML
+        per_table = 1 if self._medium.is_terminal else _COMPARED_IN_HTML
         if self._summary.compared.asked:
             starts = range(0, len(distinct), per_table)
             groups = [distinct[start : start + per_table] for start in starts]
@@ -76,7 +76,7 @@ class SideTables:
         if not summary.varied_keys:
             return [("", list(self._sides.names))]
         names = [summary.compared.reference, *(pair.name for pair in self._pairs)]
-        heading = TwoLines if self._width else KeyText
+        heading = TwoLines if self._medium.is_terminal else KeyText
         return [
             (heading(key), [summary.key_values(name)[key] for name in names])
             for key in summary.varied_keys
@@ -84,8 +84,10 @@ class SideTables:
 
     def _values(self, metric: str) -> Column:
         heading = metric
-        if is_rate(metric):
-            heading = f"{metrics.rate_name(metric)}.%" if self._width else f"{metric} (%)"
+        if is_rate(metric) and self._medium.is_terminal:
+            heading = f"{metrics.rate_name(metric)}.%"
+        elif is_rate(metric):
+            heading = f"{metric} (%)"
         return CodeText(heading), self._sides.columns[metric].cells()
 
     def _differences(self, metric: str) -> list[Column]:
@@ -101,7 +103,7 @@ class SideTables:
                 intervals[-1] = ""
                 verdicts.append("no leader")
             else:
-                verdicts.append(metrics.verdict_cell(row, self._width) if row else "")
+                verdicts.append(metrics.verdict_cell(row, self._medium) if row else "")
         return [
             (heading, values),
             (TwoLines("difference (95 %)"), intervals),

@@ -9,7 +9,16 @@ from typing import TYPE_CHECKING, Any
 from raftfast._util.wording import between, counted, decimals, joined, number, signed
 from raftfast.comparisons.metrics import is_rate
 from raftfast.output.reports.descriptions import WIDTH
-from raftfast.output.reports.document import CodeText, Document, Item, Report, Strong, Table
+from raftfast.output.reports.document import (
+    MARKUP,
+    CodeText,
+    Document,
+    Item,
+    Medium,
+    Report,
+    Strong,
+    Table,
+)
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
@@ -35,8 +44,8 @@ class ImportanceReport(Report):
     unfinished: Sequence[Item] = ()
     notes: Sequence[str] = ()
 
-    def document(self, width: int | None = None) -> Document:
-        last = self.unfinished if width else self.repeat(width)
+    def document(self, medium: Medium = MARKUP) -> Document:
+        last = self.unfinished if medium.is_terminal else self.repeat(medium)
         return Document([*sections(self.ranking), self.notes, last])
 
     def json(self) -> object:

@@ -84,22 +84,11 @@ def draw_many_sides(
 
     `heading` labels the axis with the row names.
     """
-    references = [row for row in rows if row.is_reference]
-    others = [row for row in rows if not row.is_reference]
-    others.sort(key=lambda row: row.cost(metrics[0]))
-    custom = [row for row in others if row.is_custom][:_CUSTOM_MAX]
-    kept = list(dict.fromkeys([*references, *custom, *others]))[:_ROWS_MAX]
-    shown = [row for row in rows if row in kept]
+    shown, curved = _select_rows(rows, metrics[0])
     if len(shown) < len(rows):
-        facts = f"the best {len(shown) - 1} of {len(others):,} sides and the reference; {facts}"
-    facts += "; with 95 % intervals"
-    if references:
-        facts += "; percentages: change from the reference"
-    estimates = (estimate for row in shown for estimate in row.estimates.values())
-    if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
-        facts += "; arrow: too few trials for that end of the interval"
-    coloured = dict.fromkeys([*references, *custom, *others[:_CURVES_MAX]])
-    curved = [row for row in coloured if not row.remark]
+        others = sum(not row.is_reference for row in rows)
+        facts = f"the best {len(shown) - 1} of {others:,} sides and the reference; {facts}"
+    facts += _legend(shown)
     styles = {row: line_style(place) for place, row in enumerate(curved)}
     names = dict(zip(shown, _labels([row.name for row in shown]), strict=True))
     lines = 1 + max(name.count("\n") for name in names.values())
@@ -126,6 +115,30 @@ def draw_many_sides(
         draw_curves(below, looks)
         below.legend(loc="lower right", fontsize=9)
     return figure
+
+
+def _select_rows(rows: Sequence[Row], metric: str) -> tuple[list[Row], list[Row]]:
+    """Return the rows that are shown, in their given order, and the rows that get a curve.
+
+    The reference and the user's own strategies take precedence over the best sides in `metric`.
+    """
+    references = [row for row in rows if row.is_reference]
+    ranked = [row for row in rows if not row.is_reference]
+    ranked.sort(key=lambda row: row.cost(metric))
+    custom = [row for row in ranked if row.is_custom][:_CUSTOM_MAX]
+    kept = list(dict.fromkeys([*references, *custom, *ranked]))[:_ROWS_MAX]
+    coloured = dict.fromkeys([*references, *custom, *ranked[:_CURVES_MAX]])
+    return [row for row in rows if row in kept], [row for row in coloured if not row.remark]
+
+
+def _legend(rows: Sequence[Row]) -> str:
+    legend = "; with 95 % intervals"
+    if any(row.is_reference for row in rows):
+        legend += "; percentages: change from the reference"
+    estimates = (estimate for row in rows for estimate in row.estimates.values())
+    if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
+        legend += "; arrow: too few trials for that end of the interval"
+    return legend
 
 
 def _labels(names: Sequence[str]) -> list[str]:

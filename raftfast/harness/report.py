@@ -12,7 +12,6 @@ from raftfast.comparisons.elections import CENSORED, further_column
 from raftfast.comparisons.failovers import Failovers
 from raftfast.output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
 from raftfast.output.reports.document import (
-    MARKUP,
     Chart,
     Document,
     Figure,
@@ -145,7 +144,7 @@ class FailoversReport(Report):
         self.elections = measured.elections
         self.main = "failover_ms" if self.elections.has_distinct("failover_ms") else "election_ms"
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         sections = self._stalls() if self.are_stalls else self._times(medium)
         notes = list(caveats(self.measured))
         return Document(

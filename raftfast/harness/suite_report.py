@@ -12,7 +12,6 @@ from raftfast.comparisons.failovers import Failovers
 from raftfast.output.reports.compare.elections import defects
 from raftfast.output.reports.descriptions import shell
 from raftfast.output.reports.document import (
-    MARKUP,
     CodeText,
     Document,
     Figure,
@@ -42,7 +41,7 @@ class FaultSuiteReport(Report):
         self.result = result
         self.names = [variant.name for variant in result.variants]
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         # Number the variants, because their names are often long paths that differ in a few
         # letters.
         numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]

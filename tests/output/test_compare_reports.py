@@ -18,7 +18,7 @@ from raftfast.output.reports.compare.fit import FitReport
 from raftfast.output.reports.compare.report import ComparisonReport
 from raftfast.output.reports.compare.summary import ComparisonSummary
 from raftfast.output.reports.compare.trade_offs import RunningSection
-from raftfast.output.reports.document import MARKUP
+from raftfast.output.reports.document import Medium
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
@@ -111,8 +111,10 @@ def test_groups_of_points_are_counted_by_their_verdicts():
     expected = """100 to 2,000 trials each, unpaired ... averages over 6 groups ...
         k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups"""
     assert_says(points(*rows, skipped=4), expected, ["g = 0"])
-    assert_says(points(*[row()] * 12), "g = 11", ["too many"], medium=MARKUP)
-    assert_says(points(*[row()] * 13), "The 13 groups are too many", ["g = 0"], medium=MARKUP)
+    assert_says(points(*[row()] * 12), "g = 11", ["too many"], medium=Medium.MARKUP)
+    assert_says(
+        points(*[row()] * 13), "The 13 groups are too many", ["g = 0"], medium=Medium.MARKUP
+    )
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ from raftfast.output import formats
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.reports.document import (
-    MARKUP,
     Aside,
     Chart,
     CodeText,
@@ -33,7 +32,7 @@ class Named(Report):
 
     command = ("raftfast", "run", "my file")
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         rows = [[CodeText(f"{NAME} (%)"), "1.5"], ["  low", "1.2"]]
         return Document(
             [

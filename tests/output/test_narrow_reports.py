@@ -13,7 +13,7 @@ from raftfast._util.wording import shorten
 from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.pages.notebook import report
-from raftfast.output.reports.document import MARKUP, Hint, Listing, Medium, Table
+from raftfast.output.reports.document import Hint, Listing, Medium, Table
 from raftfast.output.reports.sweep.best_points import BestPointsReport
 from raftfast.output.reports.sweep.report import SweepReport
 from raftfast.sweeps.analysis.best_points import best_points
@@ -80,7 +80,7 @@ def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch
     cases += [(draw.choice(reports()), draw.randint(60, 120)) for _ in range(examples(20))]
     for (shown, sides), form in cases:
         text = rendered(shown, form, monkeypatch)
-        medium = Medium.terminal(form) if isinstance(form, int) else MARKUP
+        medium = Medium.terminal(form) if isinstance(form, int) else Medium.MARKUP
         assert "…" not in text, text
         for cells in sides:
             assert has_line_with(text, cells) or cells[0] in " ".join(text.split()), (cells, text)

@@ -4,7 +4,7 @@ import numpy as np
 
 import raftfast
 from raftfast._util.wording import duration, time
-from raftfast.output.reports.document import MARKUP, Medium
+from raftfast.output.reports.document import Medium
 from raftfast.output.reports.run import RunReport, quantile_table, statistic_rows
 from .content import assert_says
 
@@ -51,7 +51,7 @@ def test_only_the_nine_most_frequent_winners_are_listed():
 def test_the_ends_of_intervals_stay_in_their_order():
     entry = {"mean": 20.0, "p99": 70.0, "max": 90.0, "ci95": {"mean": [10, 40], "p99": [60, None]}}
     text = quantile_table({"t": entry}, Medium.terminal(80), ("mean", "p99", "max"))
-    page = quantile_table({"t": entry}, MARKUP, ("mean", "p99", "max"))
+    page = quantile_table({"t": entry}, Medium.MARKUP, ("mean", "p99", "max"))
     assert_says([text], "t | 20.0 | 70.0 | 90.0 / 95 % low | 10.0 | 60.0 | / 95 % high | 40.0 | -")
     assert_says([page], "t | 20.0 (10.0 to 40.0) | 70.0 (at least 60.0) | 90.0 /")
     summary = {"seed": 7, "metrics": {"t": entry}, "rates": {"r": {"value": 2, "ci95": [1, 3]}}}

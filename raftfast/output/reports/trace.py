@@ -9,7 +9,7 @@ from typing import Any
 from raftfast.runs.traces.events import TraceEvent
 from raftfast.runs.traces.timeline import timeline
 from raftfast.runs.traces.trace import Transcript
-from .document import MARKUP, Document, Figure, Lines, Medium, Report, Strong, Table
+from .document import Document, Figure, Lines, Medium, Report, Strong, Table
 
 _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
 
@@ -22,7 +22,7 @@ class TraceReport(Report):
     transcript: Transcript
     has_terms: bool = True
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         trace = self.transcript
         if medium.is_terminal:
             lines = trace.summary_lines() if self.has_terms else trace.lines()

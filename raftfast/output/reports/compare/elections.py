@@ -28,7 +28,6 @@ from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
 from raftfast.comparisons.result import can_estimate
 from raftfast.comparisons.verdicts import round_up_trials
 from raftfast.output.reports.document import (
-    MARKUP,
     Chart,
     CodeText,
     Document,
@@ -163,7 +162,7 @@ class FilesReport(Report):
             if side.times is not None
         )
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         gate = self._gate()
         sections = [gate] if gate else []
         first, *headings = self._headings(medium)

@@ -10,16 +10,7 @@ from raftfast._util.command_lines import quoted
 from raftfast._util.wording import between, counted, decimals, joined, number, numbers
 from raftfast.comparisons.verdicts import SIGNIFICANT, excludes_zero
 from raftfast.output.reports.descriptions import describe
-from raftfast.output.reports.document import (
-    MARKUP,
-    CodeText,
-    Document,
-    Item,
-    Medium,
-    Report,
-    Strong,
-    Table,
-)
+from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
 from raftfast.readers.reading import readings
 from raftfast.statistics.intervals import trials_for
 
@@ -144,7 +135,7 @@ class FitReport(Report):
 
     fits: Sequence[Fit]
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         sections = [section for fit in self.fits for section in _sections(fit, medium)]
         return Document([*sections, self.repeat(medium)])
 
@@ -182,7 +173,7 @@ class ChangesReport(FitReport):
     def shares(self) -> list[tuple[str, str, Difference]]:
         return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         sections: list[Sequence[Item]] = []
         for path, name, share in self.shares:
             measured = 100 * (share.value or 0)

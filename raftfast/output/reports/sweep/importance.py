@@ -9,16 +9,7 @@ from typing import TYPE_CHECKING, Any
 from raftfast._util.wording import between, counted, decimals, joined, number, signed
 from raftfast.comparisons.metrics import is_rate
 from raftfast.output.reports.descriptions import WIDTH
-from raftfast.output.reports.document import (
-    MARKUP,
-    CodeText,
-    Document,
-    Item,
-    Medium,
-    Report,
-    Strong,
-    Table,
-)
+from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
@@ -44,7 +35,7 @@ class ImportanceReport(Report):
     unfinished: Sequence[Item] = ()
     notes: Sequence[str] = ()
 
-    def document(self, medium: Medium = MARKUP) -> Document:
+    def document(self, medium: Medium = Medium.MARKUP) -> Document:
         last = self.unfinished if medium.is_terminal else self.repeat(medium)
         return Document([*sections(self.ranking), self.notes, last])
 

@@ -369,15 +369,15 @@ class SideTable:
     def best_sentence(self) -> Finding:
         """Return up to two sentences on the best sides, beginning with the first metric."""
         sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
-        first_metric = self.metrics[:1]
-        first_column = next(iter(self.columns.values()), None)
-        if first_column and first_column.winner is not None:
+        first_metric = self.metrics[0]
+        first_column = self.columns[first_metric]
+        if first_column.winner is not None:
             return Finding(" ".join(sentences[:2]), begins_with_name=True)
-        if first_column and 1 < len(first_column.tied) <= _TIED_MAX:
+        if 1 < len(first_column.tied) <= _TIED_MAX:
             names = [self.names[side] for side in first_column.tied]
-            opening = f"{joined(names, 'or')} has {_superlatives(first_metric)}."
+            opening = f"{joined(names, 'or')} has {_superlatives([first_metric])}."
             return Finding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
-        opening = f"There is no clear winner for {listed(first_metric, in_prose=True)}."
+        opening = f"There is no clear winner for {listed([first_metric], in_prose=True)}."
         return Finding(" ".join([opening, *sentences[:1]]))
 
 

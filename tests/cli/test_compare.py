@@ -532,3 +532,10 @@ def test_an_average_is_decided_if_a_quantile_lies_beyond_the_time_limit(tmp_path
     raftfast("sweep", "paper", *axes, "-p", "limit=3000", "-n", "1000", "-o", "s.db", cwd=tmp_path)
     text = raftfast("compare", "s.db", "--by", "latency", cwd=tmp_path).stdout
     assert re.search(r"election_ms.p99 .* at least \d+ ms", text), text
+
+
+@pytest.mark.parametrize("sizes", ["3,5,7", "3,4,5,6,7,8"])
+def test_a_metric_of_pairs_alone_names_no_winner_among_several_sides(capsys, tmp_path, sizes):
+    options = ["--metrics", "election_ms.faster", "-n", "50", "--plot", str(tmp_path / "a.svg")]
+    assert main(["compare", "paper", "-L", f"nodes={sizes}", *options]) == 0
+    assert "name no winner" in capsys.readouterr().out

@@ -369,9 +369,7 @@ class SideTable:
     def best_sentence(self) -> Finding:
         """Return up to two sentences on the best sides, beginning with the first metric."""
         if not self.metrics:  # Metrics such as election_ms.faster have no value for a single side.
-            return Finding(
-                "These metrics compare each side with the reference, and name no winner."
-            )
+            return Finding("These metrics name no winner. The CSV has their value for each pair.")
         sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
         first_metric = self.metrics[0]
         first_column = self.columns[first_metric]

@@ -34,6 +34,7 @@ def test_presets_lists_each_with_its_whole_summary() -> None:
     text = raftfast("presets", "--all").stdout
     *lines, last = text.splitlines()
     assert "raftfast presets NAME" in last
+    assert "The name etcd always means etcd-3.5." in lines
     rows = text.partition("The second column")[0].splitlines()
     assert sorted(row.split()[0] for row in rows if row[0].islower()) == preset.names()
     assert max(map(len, lines)) <= 80

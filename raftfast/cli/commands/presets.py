@@ -96,7 +96,7 @@ def _show_preset(name: str) -> None:
 
 
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
-    from raftfast.scenarios.preset import VALIDATIONS
+    from raftfast.scenarios.preset import SHORT_NAMES, VALIDATIONS
 
     shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
     name_width = max(len(name) for name in shown)
@@ -114,6 +114,8 @@ def _list(presets: Mapping[str, About], lists_all: bool) -> None:
         terminal += [Heading(heading), Table([], rows, (0, 1, 2), 1, is_prose=True)]
     meanings = "; ".join(f"{word}: {text}" for text, word in VALIDATIONS.items())
     terminal.append(Aside(f"The second column shows how a preset was validated ({meanings})."))
+    for alias, name in SHORT_NAMES.items():
+        terminal.append(Aside(f"The name {alias} always means {name}."))
     if older := len(presets) - len(shown):
         terminal.append(Aside(f"To list {older} more presets for older versions, add --all."))
     document: list[Item] = [Table(["preset", "description", "validated"], cells, (0, 1, 2))]

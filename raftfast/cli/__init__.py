@@ -115,7 +115,7 @@ class _Group(click.Group):
       eval "$(_RAFTFAST_COMPLETE=bash_source raftfast)"
 
     Exit codes: 0 success, 1 failure while running or a safety violation, 2 invalid usage or input,
-    3 breached threshold (check), 4 no comparable baseline (check), 130 interrupted.""",
+    3 breached threshold, 4 incomplete check, 130 interrupted.""",
 )
 @click.version_option(VERSION, prog_name="raftfast", message="%(prog)s %(version)s")
 def raftfast() -> None:

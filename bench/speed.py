@@ -40,12 +40,13 @@ HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
 EVERY_EVENT = "the same, state machine without lanes"
+VECTOR_PATH = "cold start of 5 servers, vector path"
 FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
 
 SUBJECTS = {
     "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|state|interpreted)"
     r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points",
-    "vector paths": "the same",
+    "vector paths": VECTOR_PATH,
     "strategies": "strategy|split votes",
     "large clusters": "leader crash.* servers",
     "leader crashes": "leader crash",
@@ -67,7 +68,7 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     first, *others = full_sizes(presets).items()
     alike = {
         **{
-            f"the same, vector path {path}": trials(10**6, {}, RAFTFAST_VECTORS=path)
+            f"{VECTOR_PATH} {path}": trials(10**6, {}, RAFTFAST_VECTORS=path)
             for path in engine.vector_paths()[1:]
         },
         COMMAND: command("run -n 1e7 -q --jobs=1")._replace(size=10**7),
@@ -108,7 +109,7 @@ def table(workloads: Mapping[str, Workload], gate: Gate, subject: str | None = N
             ratio = f"{amount(seconds / old.median_s(name))} ({gate.row(name).verdict})"
         elif old:
             ratio = f"the old version cannot run this: {old.errors[name]}"
-        elif name.startswith((first, "the same")):
+        elif name.startswith((first, "the same", VECTOR_PATH)):
             ratio = rounded(seconds / new.median_s(first))
         rate = amount(1 / seconds) if workload.size > 1 else ""
         lines.append([name, f"{amount(factor * seconds)} {unit}", rate, ratio])

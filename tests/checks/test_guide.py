@@ -113,3 +113,11 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
             assert output in " ".join(done.stdout.split())
             followed.append(section)
     assert followed == list(EXPECTED)
+
+
+def test_the_pytest_examples_of_the_guide_pass(in_tmp_path, untimed_checks):
+    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text("utf-8")
+    names = {}
+    exec(re.search(r"## From pytest.*?```python\n(.*?)```", guide, re.S)[1], names)
+    names["test_failover_is_fast_enough"]()
+    names["test_speed_of_ten_thousand_elections"](lambda run, *given, **keys: run(*given, **keys))

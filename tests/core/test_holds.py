@@ -312,6 +312,8 @@ def test_a_short_disk_stall_does_not_shorten_a_long_one(writes_block, later_ms):
 )
 def test_only_scripts_whose_faults_meet_count_as_corrected(events, is_corrected):
     tables = [dict(zip(("do", "who", "at_ms", "for_ms"), event, strict=True)) for event in events]
-    scenario = Scenario.of("etcd", kind="steady", writes_per_s=20, event=tables)
+    # If writes stopped the ticks, a later correction would concern each pause beside a stall.
+    keys = {"kind": "steady", "writes_per_s": 20, "writes_block": "everything"}
+    scenario = Scenario.of("etcd", event=tables, **keys)
     assert any(behaviour_corrections(scenario, "0.10.0", "campaigns")) == is_corrected
     assert not any(behaviour_corrections(scenario, "0.11.0", "campaigns"))

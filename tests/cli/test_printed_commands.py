@@ -7,6 +7,9 @@ import shlex
 
 import pytest
 
+from raftfast import Scenario
+from raftfast.runs.long_run import saving
+from raftfast.runs.long_run.stalls import with_stalls
 from tests.conftest import HAS_COMPILED
 from tests.support.next_steps import follow, run_within_budget
 
@@ -37,3 +40,13 @@ def test_the_printed_next_steps_work(commands, tmp_path):
     for line in commands.split(";"):
         followed += follow(run_within_budget(shlex.split(line), tmp_path), tmp_path)
     assert followed == SEQUENCES[commands]
+
+
+def test_tune_does_not_advise_an_endless_run_of_its_input(tmp_path, monkeypatch):
+    monkeypatch.setattr(saving, "EVENTS_MAX", 1e6)
+    keys = {"persist_ms": {"uniform": [0, 150]}, "writes_per_s": 5}
+    month = with_stalls(Scenario.of("etcd", **keys), (1, (100, 1500)))
+    (tmp_path / "cluster.toml").write_text(month.to_short_toml(), "utf-8")
+    done = run_within_budget(["tune", "cluster.toml"], tmp_path)
+    assert "raftfast run tuned.toml" in done.stdout
+    assert follow(done, tmp_path) == ["run"]

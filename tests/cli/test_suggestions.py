@@ -87,7 +87,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
 @pytest.mark.follows(
     "baseline.json",
     "raftfast init --check example.toml",
-    "add --save cluster.toml",
+    "add --save {}",
 )
 def test_the_next_steps_succeed(follow, commands, short_runs):
     for done in follow(commands)[1]:

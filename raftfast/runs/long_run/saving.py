@@ -55,6 +55,14 @@ def for_saving(
     return SavedScenario(scenario.replace(writes_per_s=0), comment)
 
 
+def is_affordable(scenario: Scenario) -> bool:
+    """Return whether a steady scenario has no writes, or no more than `for_saving` would keep."""
+    if not scenario.scenario.writes_per_s:
+        return True
+    events = scenario.trials * scenario.stop.horizon_ms * _events_per_ms(scenario)
+    return events <= 2 * EVENTS_MAX  # The estimate of the events is rough.
+
+
 def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
     """Return whether writes may depose the leader, or protect it by restarting the timers."""
     stalls_disks = any(event.do == "disk-stall" for event in cluster.scenario.event)

@@ -72,7 +72,8 @@ def broken_raftfast(tmp_path: Path):
 
 def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "raftfast", *arguments],
+        # Drop the assertions as the release build does, or one of them would catch the edit first.
+        [sys.executable, "-O", "-m", "raftfast", *arguments],
         # Lanes lack the edit, so their replay would end the run before any report.
         env={**os.environ, "PYTHONPATH": str(path), "RAFTFAST_EVERY_EVENT": "1"},
         cwd=path,

@@ -167,40 +167,53 @@ def _clear_zero_triangle(
 def _arrange_pairs(table: TextTable) -> bool:
     """Convert a list of pairs of places to a matrix. Return whether the table was such a list."""
     first = table.rows[0]
-    has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
+    # A pair without a latency consists only of text, like a heading.
+    lacks_latency = len(first.cells) == 3 and first.cells[2].lower() in EMPTY
+    has_heading = first.is_text and not lacks_latency
     heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
     pairs = [row for row in rows if not any(map(STATISTIC.fullmatch, row.cells[:2]))]
     if not pairs or not (endpoints := _endpoint_columns(heading, pairs)):
         return False
-    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(0))]
-    table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(1))]
-    width = len(heading or pairs[0].cells)
-    column = _latency_column(table, heading, [i for i in range(width) if i not in endpoints], pairs)
-    headings = heading or [""] * width
-    texts = cells_with_units(table, headings, pairs, column)
-    times_ms = rough_times_ms(texts, None)
-    failed = Outcomes(table, headings, pairs, column, times_ms, is_latency=True).failed()
-    table.warn()
-    latencies: dict[tuple[str, str], str] = {}
-    for index, row in enumerate(pairs):
-        between = (row.cell(endpoints[0]), row.cell(endpoints[1]))
-        if row.cell(width) or not all(between):
-            problem = f"must have {width} cells, among them two names and a latency"
-            raise table.file.fail(problem, row.line)
-        if between in latencies:
-            problem = "has several latencies from {} to {}; must have one, such as the median"
-            raise table.file.fail(problem.format(*between), row.line)
-        cell = latencies[between] = "" if index in failed else texts[index]
-        if cell.lower() not in EMPTY and not is_number(cell):
-            raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
+    for i in (0, 1):
+        table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(i))]
+
+    headings = heading or [""] * len(pairs[0].cells)
+    others = [i for i in range(len(headings)) if i not in endpoints]
+    column = _latency_column(table, heading, others, pairs)
+    latencies = _latencies_by_pair(table, headings, pairs, endpoints, column)
     names = list(dict.fromkeys(name for between in latencies for name in between))
     if len(names) ** 2 > CELLS_MAX:
         raise table.file.fail(f"has {len(names):,} places; at most 2,000 are allowed")
-    table.rows = [Row(first.line, [heading[column] if heading else "", *names])]
+
+    table.rows = [Row(first.line, [headings[column], *names])]
     for name in names:
         cells = [latencies.get((name, other), "") for other in names]
         table.rows.append(Row(first.line, [name, *cells]))
     return True
+
+
+def _latencies_by_pair(
+    table: TextTable, headings: list[str], rows: list[Row], endpoints: tuple[int, int], column: int
+) -> dict[tuple[str, str], str]:
+    """Return the latency cell of each pair of places. It is empty if the measurement failed."""
+    texts = cells_with_units(table, headings, rows, column)
+    times_ms = rough_times_ms(texts, None)
+    failed = Outcomes(table, headings, rows, column, times_ms, is_latency=True).failed()
+    table.warn()
+    latencies: dict[tuple[str, str], str] = {}
+    for index, row in enumerate(rows):
+        between = (row.cell(endpoints[0]), row.cell(endpoints[1]))
+        if row.cell(len(headings)) or not all(between):
+            problem = f"must have {len(headings)} cells, among them two names and a latency"
+            raise table.file.fail(problem, row.line)
+        if between in latencies:
+            problem = "has several latencies from {} to {}; must have one, such as the median"
+            raise table.file.fail(problem.format(*between), row.line)
+        cell = "" if index in failed else texts[index]
+        if cell.lower() not in EMPTY and not is_number(cell):
+            raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
+        latencies[between] = cell
+    return latencies
 
 
 def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:

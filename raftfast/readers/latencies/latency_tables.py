@@ -222,30 +222,30 @@ def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int,
     ends = [i for i, name in enumerate(heading) if _TO.fullmatch(name)]
     if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
-    # Numbered servers look like latencies, so rely on the headings to identify them.
-    timed = [
-        i
-        for i, name in enumerate(heading)
-        if _LATENCY.search(name) or unit_words(name) or _TYPICAL.fullmatch(name)
-    ]
-    if timed and timed[0] == 2 and all(cell.isdecimal() for row in rows for cell in row.cells[:2]):
+    if _are_numbered_pairs(heading, rows):
         return 0, 1
+
     width = len(heading or rows[0].cells)
-    named = []
-    for i in range(width):
-        if all(row.cell(i) and _is_name(row.cell(i)) for row in rows):
-            named.append(i)
+    named = [i for i in range(width) if all(row.cell(i) and _is_name(row.cell(i)) for row in rows)]
     if len(named) < 2 or width < 3:
         return None
     first, second = ({row.cell(i) for row in rows} for i in named[:2])
     # The second column of words could be remarks beside a matrix. Remarks never repeat the names of
-    # the rows.
-    is_matrix = first <= set(heading) and not first & second
-    if is_matrix:
+    # the rows, but the heading of a matrix does.
+    share_names = bool(first & second)
+    may_be_matrix = width > 3 or first <= set(heading)
+    if may_be_matrix and not share_names:
         return None
-    if first & second or width == 3:
-        return named[0], named[1]
-    return None
+    return named[0], named[1]
+
+
+def _are_numbered_pairs(heading: Sequence[str], rows: Sequence[Row]) -> bool:
+    """Return whether each row begins with the numbers of two servers."""
+    # Numbered servers look like latencies, so rely on the headings to identify them.
+    for i, name in enumerate(heading):
+        if _LATENCY.search(name) or unit_words(name) or _TYPICAL.fullmatch(name):
+            return i == 2 and all(cell.isdecimal() for row in rows for cell in row.cells[:2])
+    return False
 
 
 def _latency_column(

@@ -379,28 +379,33 @@ class TimeReader:
         marks = marks or {units.decimal_mark(_number_and_unit(cell)[0]) for cell in others} - {None}
         if len(marks) == 1:
             return marks.pop() or "."
-        factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in ambiguous]
-        commas = [number for number, _ in ambiguous if "," in number]
-        if not marks and not commas:
-            # Treat a dot as a decimal point if reading it as a thousands separator would give
-            # implausibly long times.
-            pairs = zip(ambiguous, factors, strict=True)
-            longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
-            if is_latency:
-                has_three_digits = any(text.isdecimal() and len(text) == 3 for text, _ in parts)
-                is_mixed = has_three_digits and longest_ms < 2000
-                is_plausible = min(factors) < 1 or is_mixed
-            else:
-                is_plausible = longest_ms < 60_000
-            if not is_plausible:
-                return "."
-        number = (commas or ambiguous[0])[0]
-        low, high = units.readings(number) or ("", "")
-        problem = f"{number} could be {low} or {high}, and no other number shows which"
+        with_comma = [number for number, _ in ambiguous if "," in number]
+        has_only_dots = not marks and not with_comma
+        if has_only_dots and not self._may_be_thousands(ambiguous, parts, is_latency):
+            return "."
+
+        example = with_comma[0] if with_comma else ambiguous[0][0]
+        low, high = units.readings(example) or ("", "")
+        problem = f"{example} could be {low} or {high}, and no other number shows which"
         remedy = f"write {low} or {high} without a thousands separator"
-        if not (is_latency or marks or commas or self.has_units):
+        if has_only_dots and not is_latency and not self.has_units:
             remedy += ", or add --unit s if the times are in seconds"
         raise self._file.fail(f"{problem}; {remedy}")
+
+    def _may_be_thousands(
+        self, dotted: Sequence[tuple[str, str]], parts: Sequence[tuple[str, str]], is_latency: bool
+    ) -> bool:
+        """Return whether the times are plausible if the dots in `dotted` separate thousands."""
+        factors = [TIMES_MS.get(unit.lower(), self._unit_ms) for _, unit in dotted]
+        pairs = zip(dotted, factors, strict=True)
+        longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
+        if not is_latency:
+            return longest_ms < 60_000
+        if min(factors) < 1:
+            return True  # Thousands of microseconds are an ordinary latency.
+        # Beside a latency such as 950, 1.180 may well mean 1180.
+        has_three_digits = any(number.isdecimal() and len(number) == 3 for number, _ in parts)
+        return has_three_digits and longest_ms < 2000
 
     def ms(self, cell: str) -> float | None:
         """Return a cell's time in ms, or None if the cell is not a time from 0 to 1e9 ms."""

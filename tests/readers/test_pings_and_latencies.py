@@ -424,6 +424,8 @@ def test_a_matrix_is_read_exactly(
     [
         ("", "data: is empty"),
         ("a,b\n", "data: has a heading but no rows"),
+        (",max\nmean,1\n", "data: has only rows that are named like statistics"),
+        (",mean,avg\nmean,0,1\navg,1,0\n", "data: has only rows that are named like statistics"),
         ("0,5\n0,0\n", "half of the table is 0"),
         (",a,b\na,0,1\nb,2,0\nA,0,3\n", "several rows with the same name"),
         ("0,1,2\n3,0,4\n", "must have as many rows as columns, not 2 x 3"),

@@ -123,6 +123,9 @@ def _reading(
 
 def _check_square(table: TextTable, names: Sequence[str], rows: Sequence[Row]) -> None:
     file = table.file
+    if not rows:
+        problem = "has only rows that are named like statistics, such as mean or max"
+        raise file.fail(f"{problem}; give a row for each place, and name it after the place")
     width = len(rows[0].cells)
     for row in rows:
         if len(row.cells) != width:

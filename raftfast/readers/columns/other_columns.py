@@ -5,18 +5,21 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from itertools import pairwise, permutations
-from statistics import fmean, pstdev
+from statistics import fmean, median, pstdev
 
 from raftfast._util.error_messages import show
 from raftfast._util.units import TIMES_MS
 from raftfast._util.wording import joined
 from raftfast.readers.tables.cells import (
     EMPTY,
+    HEADING,
     STATISTIC,
     STATISTIC_OR_NAME,
+    Unit,
     is_number,
     is_unit,
     numbers_in,
+    rough_times_ms,
     split_words,
     unit_words,
 )
@@ -47,6 +50,9 @@ _STATISTIC_WORD = re.compile(
     r"(?i:m(?:in|ax)(?:imum)?|mean|avg|average|med(?:ian)?|std?.?dev(?:iation)?|st?d"
     r"|p\d\d+|\d\d(?:th)?.?(?:%|percentile))(?![a-z])"
 )
+_AVERAGE = re.compile(r"mean|av|med|p?50", re.IGNORECASE)
+_UPPER_END = re.compile(r"max|p?9|p100", re.IGNORECASE)
+_AVERAGES_RATIO_MAX = 3  # Even split votes hardly move a mean further from its median.
 _STARTS = re.compile(
     r"kill|crash|start|stop|begin|began|fault|fail|inject|before|t0", re.IGNORECASE
 )
@@ -177,12 +183,39 @@ def check_no_statistics(table: TextTable, names: Sequence[str], column: int) -> 
         is_filled = 2 * sum(is_number(row.cell(i)) for row in table.rows) > len(table.rows)
         if _STATISTIC_WORD.search(name) and _subject(name) <= _subject(names[column]) and is_filled:
             statistics.append(name)
-    # Beside a single time, "min" and "max" may be the range of the timeouts.
-    is_range = names[column] not in statistics and all(map(_EXTREME.search, statistics))
-    if len(statistics) > 1 and not is_range:
+    if names[column] not in statistics:
+        # Unless they name the time, the statistics may describe requests during each election.
+        unnamed = [name for name in statistics if not _subject(name)]
+        if not all(_can_summarise(table, names, name, names[column]) for name in unnamed):
+            statistics = [name for name in statistics if name not in unnamed]
+        # Beside a single time, "min" and "max" may be the range of the timeouts.
+        if all(map(_EXTREME.search, statistics)):
+            return
+    if len(statistics) > 1:
         problem = f"has the statistics {joined(statistics)}, so its rows are not single elections"
         remedy = "give a file with one row for each election, or choose a statistic with --column"
         raise table.file.fail(f"{problem}; {remedy}")
+
+
+def _can_summarise(table: TextTable, names: Sequence[str], statistic: str, time: str) -> bool:
+    """Return whether a statistic could describe the elections whose average is headed `time`."""
+
+    def typical_ms(name: str, other: str) -> float:
+        words = split_words(_STATISTIC_WORD.sub(" ", f"{name} {other}"))
+        unit = next(filter(_is_unit_word, words), "ms")
+        column = names.index(name)
+        cells = [row.cell(column) for row in table.rows]
+        times_ms = rough_times_ms(cells, Unit(TIMES_MS[unit], HEADING))
+        return median(times_ms.values() or [0.0])
+
+    statistic_ms = typical_ms(statistic, time)
+    time_ms = typical_ms(time, statistic)
+    kind = _STATISTIC_WORD.findall(statistic)[0]
+    if _AVERAGE.match(kind):
+        return time_ms / _AVERAGES_RATIO_MAX <= statistic_ms <= time_ms * _AVERAGES_RATIO_MAX
+    if _UPPER_END.match(kind):
+        return statistic_ms >= time_ms
+    return True
 
 
 def _subject(heading: str) -> set[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -165,3 +166,13 @@ def test_a_sweep_credits_the_stalls_only_with_their_own_elections():
     assert "With your stalls, expect" in text((0.02, 5000))
     by_disk = text((1, 50), **disk(0.5))
     assert "your stalls" not in by_disk and "come mostly from disk writes" in by_disk
+
+
+def test_a_report_names_no_cause_if_the_stalls_file_of_older_results_is_gone():
+    vary = {"election-timeout": [1000, 2000]}
+    with raftfast.sweep("etcd", vary=vary, stalls=(0.02, 5000), trials=20) as points:
+        recommendation = points.recommend()
+        stalls = recommendation.stalls | {"for_ms": {"samples": "gone.csv"}}
+        text = " ".join(str(replace(recommendation, stalls=stalls)).split())
+    assert "In the long run, expect" in text
+    assert "come mostly" not in text

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from raftfast.errors import InputError
 from raftfast.output.reports.causes import cause_sentence, disk_assumption
 from raftfast.runs.long_run.causes import STALLS, Causes, find_causes
 from raftfast.runs.long_run.stability import assumed_stalls
@@ -76,6 +77,9 @@ def row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
         cluster = without_fault(recommendation._runnable.scenario(point))
         stalls = assumed_stalls(cluster)
     else:
-        cluster = stalling_scenario(recommendation.stalls, recommendation._runnable, point)
+        try:
+            cluster = stalling_scenario(recommendation.stalls, recommendation._runnable, point)
+        except InputError:  # Older results hold only the name of a file with the stalls' lengths.
+            return Causes(names=())
         stalls = scenario_stall_rates(cluster)
     return find_causes(cluster, [] if flaw and flaw.run else stalls, per_month)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from raftfast.errors import InputError
 from raftfast.runs.long_run.saving import for_saving, is_affordable
 from raftfast.scenarios.scenario import Scenario
@@ -11,7 +14,14 @@ from .recommendation import Recommendation
 def cluster_file(advice: Recommendation, path: str | None = None) -> str:
     """Return the cluster with its current settings. File names are relative to the file `path`."""
     crashes_per_month = advice.objective.crashes_per_month
-    saved = for_saving(advice.cluster.scenario, crashes_per_month, advice.best.settings)
+    return scenario_file(advice.cluster.scenario, crashes_per_month, advice.best.settings, path)
+
+
+def scenario_file(
+    scenario: Scenario, crashes_per_month: float, advised: Mapping[str, Any], path: str | None
+) -> str:
+    """Return a cluster as TOML that is affordable to run, also with the `advised` settings."""
+    saved = for_saving(scenario, crashes_per_month, advised)
     return "\n".join([*saved.comment, saved.scenario._short_toml(path)])
 
 

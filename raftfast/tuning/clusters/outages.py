@@ -68,6 +68,15 @@ class _LeaderSearch:
     """The times at which brief leaders were elected."""
     is_last: bool = False
 
+    def searching_since_s(self) -> dict[str, float]:
+        """Return `since_s` without the members that joined the search only after a restart."""
+        return {name: at_s for name, at_s in self.since_s.items() if name not in self.restarted}
+
+    def lacking_at(self, at_s: float) -> set[str]:
+        """Return the members that searched or restarted, and had found no leader before a time."""
+        with_leader = {member for member, found_s in self.found_s.items() if found_s < at_s}
+        return (self.since_s.keys() | self.restarted) - with_leader
+
     def outage(
         self, start_s: float, end_s: float, members: Iterable[str], *, is_ongoing: bool
     ) -> Outage:
@@ -134,51 +143,90 @@ def outages(
     gap_s: float = GAP_S,
 ) -> Iterator[Outage]:
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
-    shortest_s = shortest_outage_s(timeout_ms)
-    majority = _majority(size)
     covered_signs = (sign for sign in signs if sign.member in covered)
     ordered = sorted(covered_signs, key=lambda sign: (sign.at_s, sign.kind == "found"))
-    running = _running_periods(ordered)
+    rules = _OutageRules(
+        covered, _running_periods(ordered), _majority(size), shortest_outage_s(timeout_ms), gap_s
+    )
     for search in _searches(ordered, gap_s):
+        yield from rules.outages(search)
+
+
+@dataclass(frozen=True)
+class _OutageRules:
+    """Decides whether a leader search was an outage of the cluster, of some members, or neither."""
+
+    covered: Mapping[str, Spans]
+    running: Mapping[str, Spans]
+    majority: int
+    shortest_s: float
+    gap_s: float
+
+    def outages(self, search: _LeaderSearch) -> Iterator[Outage]:
         end_s = search.end_s
-        since_s = {
-            member: at_s
-            for member, at_s in search.since_s.items()
-            if member not in search.restarted
-        }
-        members = sorted(member for member in since_s if end_s - since_s[member] >= shortest_s)
-        if not members:
-            continue
-        # Do not report an outage for a member while it is down, although its vote is missing.
-        waits = [
-            _Wait(first_s, last_s, member)
-            for member in members
-            for first_s, last_s in running[member].between(since_s[member], end_s).spans
-            if last_s - first_s >= shortest_s
-        ]
-        if not waits and len(since_s) < majority:
-            continue
-        start_s = sorted(since_s.values())[:majority][-1]
-        lacking = {*since_s, *search.restarted}
-        lacking -= {member for member, at_s in search.found_s.items() if at_s < end_s - shortest_s}
-        member_spans = Spans(span for member in members for span in covered[member].spans).spans
-        # Skip data that end before these members' data begin, which may be their rotated logs.
-        others = [
-            covered[member]
-            for member in covered.keys() - lacking
-            if covered[member].end_s > member_spans[0][0]
-        ]
-        are_down = not any(spans.between((start_s + end_s) / 2, end_s).spans for spans in others)
-        count = len(lacking) + (len(others) if are_down else 0)
-        is_recent = all(spans.end_s <= end_s + max(COLLECTED_S, gap_s) for spans in others)
-        is_ongoing = search.is_last and is_recent and member_spans[-1][1] <= end_s + gap_s
-        if count >= majority and end_s - start_s >= shortest_s:
+        since_s = search.searching_since_s()
+        searchers = [member for member in since_s if end_s - since_s[member] >= self.shortest_s]
+        if not searchers:
+            return
+        waits = self._long_waits(searchers, search)
+        if not waits and len(since_s) < self.majority:
+            return
+
+        searchers_data = Spans(span for member in searchers for span in self.covered[member].spans)
+        lacking = search.lacking_at(end_s - self.shortest_s)
+        others_data = self._data_of_others(lacking, searchers_data)
+        is_ongoing = self._is_ongoing(search, searchers_data, others_data)
+
+        # The cluster's outage begins with the searcher that completes a majority, or the last one.
+        start_s = max(sorted(since_s.values())[: self.majority])
+        unavailable = len(lacking)
+        if _were_all_down(others_data, start_s, end_s):
+            unavailable += len(others_data)
+        if unavailable >= self.majority and end_s - start_s >= self.shortest_s:
             yield search.outage(start_s, end_s, (), is_ongoing=is_ongoing)
-            continue
-        for first_s, last_s in Spans(wait[:2] for wait in waits).spans:
-            waiting = {wait.member for wait in waits if first_s <= wait.start_s <= last_s}
-            reaches_end = end_s - last_s < shortest_s
-            yield search.outage(first_s, last_s, waiting, is_ongoing=is_ongoing and reaches_end)
+        else:
+            yield from self._member_outages(search, waits, is_ongoing=is_ongoing)
+
+    def _long_waits(self, members: Iterable[str], search: _LeaderSearch) -> list[_Wait]:
+        """Return the long periods in which members searched. A member that is down has no wait."""
+        waits = []
+        for member in members:
+            running = self.running[member].between(search.since_s[member], search.end_s)
+            for start_s, end_s in running.spans:
+                if end_s - start_s >= self.shortest_s:
+                    waits.append(_Wait(start_s, end_s, member))
+        return waits
+
+    def _data_of_others(self, lacking: set[str], searchers_data: Spans) -> list[Spans]:
+        """Return the covered periods of each member that is not known to have lacked a leader."""
+        others_data = (self.covered[member] for member in self.covered.keys() - lacking)
+        # Skip data that end before the searchers' data begin, which may be their rotated logs.
+        first_s, _ = searchers_data.spans[0]
+        return [data for data in others_data if data.end_s > first_s]
+
+    def _is_ongoing(
+        self, search: _LeaderSearch, searchers_data: Spans, others_data: Iterable[Spans]
+    ) -> bool:
+        """Return whether the data of all members end during a search."""
+        if not search.is_last or searchers_data.end_s > search.end_s + self.gap_s:
+            return False
+        collected_by_s = search.end_s + max(COLLECTED_S, self.gap_s)
+        return all(data.end_s <= collected_by_s for data in others_data)
+
+    def _member_outages(
+        self, search: _LeaderSearch, waits: Sequence[_Wait], *, is_ongoing: bool
+    ) -> Iterator[Outage]:
+        """Yield an outage for each group of overlapping waits."""
+        for start_s, end_s in Spans((wait.start_s, wait.end_s) for wait in waits).spans:
+            waiting = {wait.member for wait in waits if start_s <= wait.start_s <= end_s}
+            reaches_end = search.end_s - end_s < self.shortest_s
+            yield search.outage(start_s, end_s, waiting, is_ongoing=is_ongoing and reaches_end)
+
+
+def _were_all_down(members_data: Iterable[Spans], start_s: float, end_s: float) -> bool:
+    """Return whether none of the members has data from the second half of a period."""
+    middle_s = (start_s + end_s) / 2
+    return not any(data.between(middle_s, end_s).spans for data in members_data)
 
 
 def distinct_outages(*sources: Iterable[Outage]) -> list[Outage]:

@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
+from operator import attrgetter
 
 from raftfast.tuning.clusters.cluster_data import (
     FIRST_TERM,
@@ -49,6 +50,19 @@ class _Leadership:
     """The log that shows the end of the term, if it is a separate file that names no server."""
     replaced_s: float = math.inf
     """The Unix time at which the next leader was elected."""
+
+    @property
+    def won_s(self) -> float:
+        return self.won.at_s if self.won else math.inf
+
+    @property
+    def end_s(self) -> float:
+        return self.end.at_s if self.end else math.inf
+
+    @property
+    def number(self) -> int:
+        """The number of the term, or 0 if it is unknown."""
+        return self.won.term if self.won else 0
 
     def last_lines(self) -> list[ServerEvent]:
         """Return the events that the leader logged as its term ended."""
@@ -144,40 +158,64 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
 
 
 def _ordered_leaderships(servers: Sequence[ServerHistory]) -> list[_Leadership]:
-    """Return the terms of all leaders, by their numbers if the logs have them, or else by time."""
+    """Return the terms of all leaders in order, each with the time of its successor's election."""
     leaderships = [leadership for server in servers for leadership in _leaderships(server)]
-    wins = sorted(
-        ((leadership.won, leadership) for leadership in leaderships if leadership.won),
-        key=lambda pair: pair[0].at_s,
-    )
-    times_s = [won.at_s for won, _ in wins]
-    if len({won.term for won, _ in wins} - {0}) == len(wins):
-        wins.sort(key=lambda pair: pair[0].term)
-    # Each group has an elected leader, and then the later terms whose election no log shows.
-    groups: list[list[_Leadership]] = [[], *([leadership] for _, leadership in wins)]
-    ends = (
-        (leadership.end.at_s, leadership)
-        for leadership in leaderships
-        if leadership.end and not leadership.won
-    )
-    for at_s, ended in sorted(ends, key=lambda pair: pair[0]):
-        index = bisect_right(times_s, at_s)
-        if index and not any(leadership.end for leadership in groups[index - 1]):
-            # A paused leader steps down only after its successor has been elected.
-            won, successor = wins[index - 1]
-            led_before = ended.server.has_info and ended.server.first_s < won.at_s
-            if successor.server is not ended.server and (led_before or at_s < won.at_s + GAP_S):
-                index -= 1
-        group = groups[index]
-        if group and not group[-1].end:  # The log was rotated during this term.
-            group[-1] = replace(group[-1], end=ended.end, ended_on=ended.server)
+    succession = _Succession([leadership for leadership in leaderships if leadership.won])
+    unelected = (leadership for leadership in leaderships if not leadership.won)
+    for leadership in sorted(unelected, key=attrgetter("end_s")):
+        succession.add_term_end(leadership)
+    return succession.terms()
+
+
+class _Succession:
+    """The terms with a logged election, between which the other terms are inserted by their end."""
+
+    def __init__(self, elected: Sequence[_Leadership]) -> None:
+        by_time = sorted(elected, key=attrgetter("won_s"))
+        self._elections_s = [leadership.won_s for leadership in by_time]
+        # Prefer the term numbers if each election has its own, because clocks can differ.
+        numbers = {leadership.number for leadership in elected} - {0}
+        self._elected = by_time
+        if len(numbers) == len(elected):
+            self._elected = sorted(elected, key=attrgetter("number"))
+        self._periods: list[list[_Leadership]] = [[]]
+        """The terms before the first logged election, and from each such election to the next."""
+        self._periods += [[leadership] for leadership in self._elected]
+
+    def add_term_end(self, ended: _Leadership) -> None:
+        """Insert a term whose log shows only its end. Add such terms in the order of their ends."""
+        period = self._period_for(ended)
+        if period and not period[-1].end:  # The log was rotated during this term.
+            period[-1] = replace(period[-1], end=ended.end, ended_on=ended.server)
         else:
-            group.append(ended)
-    terms = [leadership for group in groups for leadership in group]
-    for index, (old, new) in enumerate(pairwise(tuple(terms))):
-        if new.won:
-            terms[index] = replace(old, replaced_s=new.won.at_s)
-    return terms
+            period.append(ended)
+
+    def _period_for(self, ended: _Leadership) -> list[_Leadership]:
+        elections = bisect_right(self._elections_s, ended.end_s)
+        if elections == 0:
+            return self._periods[0]
+        previous = self._periods[elections - 1]
+        lacks_end = not any(leadership.end for leadership in previous)
+        if lacks_end and _is_late_step_down(ended, self._elected[elections - 1]):
+            return previous
+        return self._periods[elections]
+
+    def terms(self) -> list[_Leadership]:
+        terms = [leadership for period in self._periods for leadership in period]
+        replaced = [replace(old, replaced_s=new.won_s) for old, new in pairwise(terms)]
+        return replaced + terms[-1:]
+
+
+def _is_late_step_down(ended: _Leadership, successor: _Leadership) -> bool:
+    """Return whether a term preceded another, although it ended after the other term's election.
+
+    A paused leader steps down only after its successor has been elected.
+    """
+    server = ended.server
+    if server is successor.server:
+        return False
+    would_show_later_win = server.has_info and server.first_s < successor.won_s
+    return would_show_later_win or ended.end_s < successor.won_s + GAP_S
 
 
 class HashicorpCauses:

@@ -11,7 +11,7 @@ import os
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import NamedTuple
 
 from .cluster_data import Outage, Shutdown
@@ -129,44 +129,56 @@ def shutdowns(
     If followers do not log that they have found a leader, `patience_s` is the time within which a
     member campaigns if it starts without a leader.
     """
+    downs = _proven_downtimes(events)
+    logged = list(overlapping_downtimes(downs, len(events), size, timeout_ms))
+    explained = [(shutdown.start_s, shutdown.end_s + GAP_S) for shutdown in logged]
+    explained += [(outage.start_s, outage.end_s) for outage in outages]
+    inferred = _shutdowns_from_starts(events, downs, Spans(explained), size, patience_s)
+    return tuple(sorted([*logged, *inferred], key=lambda shutdown: shutdown.start_s))
+
+
+def _proven_downtimes(events: Events) -> list[Downtime]:
+    """Return the downtimes, without the parts in which a member may have been running."""
     downs = downtimes(events)
-    if sum(down.end_s == math.inf for down in downs) < len(events):
-        # If other members carried on, a member may have been replaced, or its next log is missing.
-        alive_s = max(event.at_s for member_events in events.values() for event in member_events)
-        downs = [down for down in downs if down.end_s < math.inf or alive_s < down.start_s + GAP_S]
-    # An exit without a timestamp shows only that the member was down just before its next start.
-    starts_s = {
-        event.at_s
-        for member_events in events.values()
-        for event in member_events
-        if event.kind == "start"
-    }
-    for index, down in enumerate(downs):
+    all_events = list(chain(*events.values()))
+    starts_s = {event.at_s for event in all_events if event.kind == "start"}
+    last_s = max((event.at_s for event in all_events), default=-math.inf)
+    has_survivors = sum(down.end_s == math.inf for down in downs) < len(events)
+    proven = []
+    for down in downs:
+        others_carried_on = has_survivors and last_s >= down.start_s + GAP_S
+        if down.end_s == math.inf and others_carried_on:
+            continue  # The member may have been replaced, or its next log is missing.
         if not down.is_timed and down.end_s in starts_s:
-            downs[index] = down._replace(start_s=down.end_s)
-    detected = list(overlapping_downtimes(downs, len(events), size, timeout_ms))
-    detected_spans = Spans((shutdown.start_s, shutdown.end_s + GAP_S) for shutdown in detected)
-    leaderless = Spans((outage.start_s, outage.end_s) for outage in outages)
+            # An exit without a timestamp shows only that the member was down before its start.
+            proven.append(down._replace(start_s=down.end_s))
+        else:
+            proven.append(down)
+    return proven
+
+
+def _shutdowns_from_starts(
+    events: Events, downs: Iterable[Downtime], explained: Spans, size: int, patience_s: float
+) -> Iterator[Shutdown]:
+    """Yield a shutdown whenever a majority started without a leader, except in `explained`."""
     by_end = {(down.member, down.end_s): down for down in downs}
-    began_s = {
-        member: min(event.at_s for event in member_events)
-        for member, member_events in events.items()
-    }
-    # Without lines about the leader, a quick rolling restart can resemble the start of a majority.
-    needed = max(2, size // 2 + 1, len(events) if patience_s else 0)
-    for starts in _leaderless_starts(events, patience_s):
-        if len(starts) < needed:
+    began_s = {member: _span(logged)[0] for member, logged in events.items()}
+    majority = size // 2 + 1
+    needed = max(2, majority)
+    if patience_s:
+        # Without lines about the leader, a quick rolling restart resembles the start of a majority.
+        needed = max(needed, len(events))
+    for by_member in _leaderless_starts(events, patience_s):
+        starts = list(by_member.values())
+        if len(starts) < needed or explained.has(starts[0].at_s):
             continue
-        first_s = min(start.at_s for start in starts.values())
-        keys = ((member, start.at_s) for member, start in starts.items())
-        logged_downs = [by_end[key] for key in keys if key in by_end]
-        is_new = all(start.at_s < began_s[member] + GAP_S for member, start in starts.items())
-        is_logged = sum(down.is_timed for down in logged_downs) > size // 2
-        if not (is_new or is_logged or detected_spans.has(first_s) or leaderless.has(first_s)):
-            detected.append(
-                _unlogged_shutdown(list(starts.values()), size, _commonest_error(logged_downs))
-            )
-    return tuple(sorted(detected, key=lambda shutdown: shutdown.start_s))
+        if all(start.at_s < began_s[start.member] + GAP_S for start in starts):
+            continue  # The logs begin with these starts, so the cluster may be new.
+        ends = ((start.member, start.at_s) for start in starts)
+        logged_downs = [by_end[end] for end in ends if end in by_end]
+        is_logged = sum(down.is_timed for down in logged_downs) >= majority
+        if not is_logged:
+            yield _unlogged_shutdown(starts, size, _commonest_error(logged_downs))
 
 
 def overlapping_downtimes(

@@ -179,9 +179,8 @@ class EtcdSummary:
         return {member: Spans(spans).spans for member, spans in times.items()}
 
     def data(self) -> ClusterData:
-        version = self.settings.logged("version", "version")
-        versions = (page.version for page in self.pages if page.version)
-        version = version or max(versions, key=version_numbers, default=None)
+        """Return what the logs show, with the stalls from the metrics if those cover more time."""
+        version = self._version()
         pre_vote = self.settings.pre_vote(version)
         heartbeat_ms, election_ms = self.settings.timeouts_ms()
         # Prefer the logged interval, because it determined which heartbeats were logged as late.
@@ -204,36 +203,17 @@ class EtcdSummary:
         )
         timeouts, elections = self._elections(causes, interval_ms, current_ms)
         logged = Spans(chain(*self.covered.values()))
-        leader = timeline.leader_at(math.inf)
-        days = _days(logged.spans)
-        leader_days = timeline.leader_seconds(self.covered) / DAY_S
         all_outages, stopped = self._outages(timeline, elections, events, current_ms)
-        errors = _leader_errors(events, timeline)
-        idle_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
-        if leader_days and idle_s < COLLECTED_S and not all_outages:
-            leader_days += idle_s / DAY_S  # A healthy leader logs little.
-        fraction = _fraction_at_timeout(timeouts, current_ms, logged)
-        is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
-        if history := self._history(leader_days, interval_ms, current_ms):
-            stalls = history.stalls
-            elections = history.elections
-            leader = history.leader or leader
-            leader_days = history.days
-            days = max(history.days, days or 0.0)
-            fraction = history.share_since
-            is_changed = history.changed_s is not None
-            members = [replace(member, leader_days=None, stalls=0) for member in members]
-        series = series_by_member(self.all_pages)
-        members = [
-            add_metric_facts(member, series, counts_stalls=bool(history)) for member in members
-        ]
+        leader_days = self._leader_days(timeline, logged, all_outages)
+        history = self._history(leader_days, interval_ms, current_ms)
+        members = self._with_metric_facts(members, counts_stalls=history is not None)
         fsyncs, fsyncs_per_s = self._fsyncs()
         exits = Spans((at_s, at_s + _EXIT_S) for log in self.logs for at_s in log.lost_leases_s)
         expiries_s = {at_s for log in self.logs for at_s in log.expiries_s}
         platform = max((log.platform or "" for log in self.logs), default="")
         data = ClusterData(
             members=tuple(members),
-            leader=leader,
+            leader=timeline.leader_at(math.inf),
             version=version,
             preset=self.settings.system or etcd_preset(version, pre_vote),
             heartbeat_ms=heartbeat_ms,
@@ -244,18 +224,15 @@ class EtcdSummary:
             stalls=stalls,
             stall_threshold_ms=2 * interval_ms if self.logs else None,
             elections=elections,
-            days=days,
+            days=_days(logged.spans),
             leader_days=leader_days or None,
             notes=tuple(self.notes),
-            stalls_from="logs",
             lack=self.lack,
             default_heartbeat_ms=self.settings.default_heartbeat_ms,
             pre_vote=pre_vote,
             platform=platform or None,
-            share_at_timeout=fraction,
-            timeout_changed=is_changed,
-            unmeasured_stalls=0,
-            has_only_counters=False,
+            share_at_timeout=_fraction_at_timeout(timeouts, current_ms, logged),
+            timeout_changed=any(timeout_ms != current_ms for _, timeout_ms in timeouts),
             hides_elections=self._hides_elections(),
             is_size_known=self.is_size_known,
             timeouts_ms=self._mixed_timeouts_ms(members),
@@ -263,20 +240,56 @@ class EtcdSummary:
             slowest_trips_ms=self._slowest_trips_ms(),
             outages=all_outages,
             shutdowns=stopped,
-            leader_errors=errors,
+            leader_errors=_leader_errors(events, timeline),
             lost_leases=len(exits.spans),
-            vacancy=None if history else causes.vacancy(),
+            vacancy=causes.vacancy(),
         )
         if history:
-            data = replace(
-                data,
-                stall_threshold_ms=2 * interval_ms,
-                stalls_from="metrics",
-                unmeasured_stalls=history.unmeasured,
-                has_only_counters=not self._has_history,
-                hides_elections=False,
-            )
+            data = self._with_history(data, history, interval_ms)
         return replace(data, notes=(*data.notes, *self._missing_file_notes(data)))
+
+    def _version(self) -> str | None:
+        logged: str | None = self.settings.logged("version", "version")
+        in_metrics = (page.version for page in self.pages if page.version)
+        return logged or max(in_metrics, key=version_numbers, default=None)
+
+    def _leader_days(
+        self, timeline: TermHistory, logged: Spans, all_outages: Sequence[Outage]
+    ) -> float:
+        """Return the number of days for which the leader's own log is available."""
+        days = timeline.leader_seconds(self.covered) / DAY_S
+        last_leader = timeline.leader_at(math.inf) or ""
+        idle_s = logged.end_s - Spans(self.covered.get(last_leader, ())).end_s
+        if days and idle_s < COLLECTED_S and not all_outages:
+            days += idle_s / DAY_S  # A healthy leader logs little.
+        return days
+
+    def _with_metric_facts(self, members: list[Member], *, counts_stalls: bool) -> list[Member]:
+        if counts_stalls:
+            members = [replace(member, leader_days=None, stalls=0) for member in members]
+        series = series_by_member(self.all_pages)
+        return [add_metric_facts(member, series, counts_stalls=counts_stalls) for member in members]
+
+    def _with_history(
+        self, data: ClusterData, history: MetricHistory, interval_ms: float
+    ) -> ClusterData:
+        """Replace the logged stalls and elections with the ones that the metrics show."""
+        return replace(
+            data,
+            leader=history.leader or data.leader,
+            stalls=history.stalls,
+            stall_threshold_ms=2 * interval_ms,
+            elections=history.elections,
+            days=max(history.days, data.days or 0.0),
+            leader_days=history.days,
+            stalls_from="metrics",
+            share_at_timeout=history.share_since,
+            timeout_changed=history.changed_s is not None,
+            unmeasured_stalls=history.unmeasured,
+            has_only_counters=not self._has_history,
+            hides_elections=False,
+            vacancy=None,
+        )
 
     def _hides_elections(self) -> bool:
         """Return whether too much of the logged time lacks the info lines that show elections."""

@@ -156,36 +156,43 @@ def series_by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
 
 
 def removed_members(pages: Sequence[Page]) -> set[str]:
-    """Return the ids of members that the pages mention but that have left the cluster.
-
-    etcd stops measuring round trips to a removed member, although it reports the old measurements
-    until it restarts. In contrast, etcd keeps measuring round trips to a member that is merely
-    down.
-    """
+    """Return the ids of members that the pages mention but that have left the cluster."""
     identified = [page for page in pages if page.member and page.started_s]
     now_s = max((page.taken_s or 0.0 for page in identified), default=0.0)
     current = [page for page in identified if (page.taken_s or now_s) > now_s - _CURRENT_S]
     mentioned = {id_ for page in pages for id_ in page.ids}
     absent = mentioned - {page.member or "" for page in current}
     if probing := [page for page in current if page.round_trips]:
-        youngest = max(probing, key=lambda page: page.started_s or 0.0)
-        removed = absent - youngest.ids
-        for id_ in absent - removed:
-            pings = (page.pings.get((id_, math.inf), []) for page in probing)
-            series = [points for points in pings if len(points) > 2]
-            recent = [points for points in series if points[-1][0] > now_s - _CURRENT_S]
-            if series and not any(points[-1][1] > points[-3][1] for points in recent):
-                removed.add(id_)
-        return removed
-    # Without round-trip metrics, assume that each member that appeared later replaced one of the
-    # absent members.
-    times = {
-        member: (member_series.late[0].start_s, member_series.late[-1].end_s, member_series.step_s)
-        for member, member_series in series_by_member(pages).items()
-    }
-    first_s = min((start_s for start_s, _, _ in times.values()), default=0.0)
+        return {member for member in absent if not _is_still_probed(member, probing, now_s)}
+    return _replaced_members(absent, series_by_member(pages))
+
+
+def _is_still_probed(member: str, probing: Sequence[Page], now_s: float) -> bool:
+    """Return whether the other members may still be measuring their round trips to a member.
+
+    etcd stops measuring round trips to a removed member, although it reports the old measurements
+    until it restarts. In contrast, etcd keeps measuring round trips to a member that is merely
+    down.
+    """
+    youngest = max(probing, key=lambda page: page.started_s or 0.0)
+    if member not in youngest.ids:
+        return False
+    counters = (page.pings.get((member, math.inf), []) for page in probing)
+    histories = [points for points in counters if len(points) > 2]
+    for points in histories:
+        last_s, last_count = points[-1]
+        _, earlier_count = points[-3]
+        if last_s > now_s - _CURRENT_S and last_count > earlier_count:
+            return True
+    return not histories
+
+
+def _replaced_members(absent: set[str], series: dict[str, MemberSeries]) -> set[str]:
+    """Assume that each member that appeared later replaced the longest-absent member."""
+    first_s = min((member.late[0].start_s for member in series.values()), default=0.0)
     newcomers = sum(
-        start_s > first_s + _GAP_INTERVALS * step_s for start_s, _, step_s in times.values()
+        member.late[0].start_s > first_s + _GAP_INTERVALS * member.step_s
+        for member in series.values()
     )
-    by_end = sorted(absent & times.keys(), key=lambda id_: times[id_][1])
+    by_end = sorted(absent & series.keys(), key=lambda id_: series[id_].late[-1].end_s)
     return set(by_end[:newcomers])

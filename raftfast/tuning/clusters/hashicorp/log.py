@@ -132,6 +132,10 @@ class HashicorpLog:
     _samples: list[Time] = field(default_factory=list)
     _error_line: bytes = b""
 
+    @property
+    def failed_contacts(self) -> list[ServerEvent]:
+        return [event for event in self.events if event.kind == "contact"]
+
     def add(self, block: bytes) -> None:
         if self.system is None and (system_match := _SYSTEM.search(block)):
             self.system = str(system_match.lastgroup)
@@ -251,8 +255,7 @@ class HashicorpLog:
         """Return the stalls of known length, and the times at which the member stepped down."""
         by_writer: dict[tuple[str, int], list[Stall]] = {}
         warned_s: dict[str, float] = {}
-        contacts = [event for event in self.events if event.kind == "contact"]
-        for check in _lease_checks(contacts):
+        for check in _lease_checks(self.failed_contacts):
             # Use only the first line about each follower. A follower that is down is logged at
             # every check, and its later lines do not show how late the check ran.
             first = [

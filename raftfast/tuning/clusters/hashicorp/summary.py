@@ -7,6 +7,7 @@ import os
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from raftfast._util.units import DAY_S
 from raftfast.errors import InputError
@@ -17,6 +18,7 @@ from raftfast.tuning.clusters.cluster_data import (
     LoggedFailure,
     Member,
     Outage,
+    Stall,
 )
 from raftfast.tuning.clusters.metrics.member_series import Spans
 from raftfast.tuning.clusters.outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
@@ -36,6 +38,16 @@ _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 triples its timeouts at first."""
 
 
+class _Timers(NamedTuple):
+    """A cluster's election timeout now, and its timers when the logs were written."""
+
+    known_ms: float | None
+    """The current timeout if the user or the logs give it, or None if it is the default."""
+    current_ms: float
+    logged_ms: float
+    lease_ms: float
+
+
 def summarise(
     logs: Sequence[HashicorpLog],
     preset: str,
@@ -47,29 +59,10 @@ def summarise(
     logged = Spans((min(log.times_s), max(log.times_s)) for log in logs if log.times_s)
     if not logged.spans:
         raise InputError("has no lines with timestamps", source=logs[0].source)
-    defaults = Scenario.preset(preset)
-    default_ms = defaults.timeouts.election_ms[0]
-    leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
-    current_ms = election_ms or default_ms
-    silences_ms = [
-        event.silent_ms for log in logs for event in log.events if event.kind == "contact"
-    ]
-    logged_ms, notes = _logged_timeout_ms(silences_ms, current_ms, leases_per_timeout)
-    if election_ms is None and logged_ms != current_ms:
-        election_ms = current_ms = logged_ms
-    lease_ms = logged_ms / leases_per_timeout
-    stalls = []
-    downs_s = []
-    for log in logs:
-        log_stalls, log_downs_s = log.step_downs(lease_ms)
-        stalls += log_stalls
-        downs_s += log_downs_s
-    by_end = {stall.end_s: stall for stall in stalls}
-    stalls = sorted(by_end.values(), key=lambda stall: stall.end_s)
-    peers = max(
-        len({event.peer for event in log.events if event.kind == "contact"}) for log in logs
-    )
-    nodes = max(MEMBERS_MIN, peers + 1) | 1
+    timers, notes = _infer_timers(logs, preset, election_ms)
+    logged_ms = timers.logged_ms
+    stalls, unmeasured = _stalls(logs, timers.lease_ms)
+    nodes = _fewest_nodes(logs)
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
     events = add_unnamed_files({}, {}, files)
@@ -77,14 +70,12 @@ def summarise(
     servers = server_histories(logs)
     if len(servers) < size:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
-    causes = HashicorpCauses(servers, stalls, size, logged_ms, lease_ms)
-    measured = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
+    causes = HashicorpCauses(servers, stalls, size, logged_ms, timers.lease_ms)
     logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
     members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
     all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
-    unmeasured = sum(not measured.has(at_s) for at_s in set(downs_s))
     has_info = any(log.has_info for log in logs)
     has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
@@ -93,19 +84,19 @@ def summarise(
         version=None,
         preset=preset,
         heartbeat_ms=None,
-        election_ms=election_ms,
+        election_ms=timers.known_ms,
         rtt_ms=_equal_round_trips(nodes, rtt_ms),
         fsyncs=disk,
         fsyncs_per_s=None,
         stalls=tuple(stalls),
-        stall_threshold_ms=lease_ms,
+        stall_threshold_ms=timers.lease_ms,
         elections=causes.elections(),
         days=days,
         leader_days=days or None,
         notes=tuple(notes),
-        share_at_timeout=float(logged_ms >= current_ms),
-        timeout_changed=logged_ms != current_ms,
-        lease_ms=lease_ms,
+        share_at_timeout=float(logged_ms >= timers.current_ms),
+        timeout_changed=logged_ms != timers.current_ms,
+        lease_ms=timers.lease_ms,
         unmeasured_stalls=unmeasured,
         hides_elections=not has_info,
         outages=tuple(all_outages),
@@ -115,6 +106,42 @@ def summarise(
         vacancy=causes.vacancy(),
         lacks_winners=len(servers) < size,
     )
+
+
+def _infer_timers(
+    logs: Sequence[HashicorpLog], preset: str, given_ms: float | None
+) -> tuple[_Timers, list[str]]:
+    """Return the timers, and the notes on how they were inferred."""
+    defaults = Scenario.preset(preset)
+    default_ms = defaults.timeouts.election_ms[0]
+    leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
+    silences_ms = [contact.silent_ms for log in logs for contact in log.failed_contacts]
+    logged_ms, notes = _logged_timeout_ms(silences_ms, given_ms or default_ms, leases_per_timeout)
+    known_ms = given_ms
+    if given_ms is None and logged_ms != default_ms:
+        known_ms = logged_ms
+    lease_ms = logged_ms / leases_per_timeout
+    return _Timers(known_ms, known_ms or default_ms, logged_ms, lease_ms), notes
+
+
+def _stalls(logs: Sequence[HashicorpLog], lease_ms: float) -> tuple[list[Stall], int]:
+    """Return the distinct stalls in order, and the number of step-downs without such a stall."""
+    by_end: dict[float, Stall] = {}
+    step_downs_s: set[float] = set()
+    for log in logs:
+        stalls, times_s = log.step_downs(lease_ms)
+        by_end |= {stall.end_s: stall for stall in stalls}
+        step_downs_s.update(times_s)
+    measured = Spans((end_s - 1, end_s + 1) for end_s in by_end)
+    unmeasured = sum(not measured.has(at_s) for at_s in step_downs_s)
+    return [by_end[end_s] for end_s in sorted(by_end)], unmeasured
+
+
+def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
+    """Return the smallest odd cluster size that includes all followers that a leader mentions."""
+    followers = max(len({contact.peer for contact in log.failed_contacts}) for log in logs)
+    nodes = max(MEMBERS_MIN, followers + 1)
+    return nodes if nodes % 2 else nodes + 1
 
 
 def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | None, ...], ...]:

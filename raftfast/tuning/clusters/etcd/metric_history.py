@@ -71,6 +71,23 @@ class MetricHistory:
     unmeasured: int = 0
 
 
+@dataclass(frozen=True)
+class _Period:
+    """A period with a constant election timeout."""
+
+    start_s: float
+    end_s: float
+    timeout_ms: float
+
+    def part_of(self, spans: Spans) -> Spans:
+        return spans.between(self.start_s, self.end_s)
+
+    def elections(self, elections: Iterable[Election]) -> list[Election]:
+        """Return the elections that fall into this period, each with the period's timeout."""
+        held = (election for election in elections if self.start_s <= election.at_s < self.end_s)
+        return [replace(election, timeout_ms=self.timeout_ms) for election in held]
+
+
 Members = Mapping[str, MemberSeries]
 
 
@@ -93,13 +110,9 @@ def infer_history(
         return None
     last_s = max(one_series.late[-1].end_s for one_series in series.values())
     silent = tuple(id_ for id_ in series if id_ in current_ids and series[id_].is_silent(last_s))
-    leader = next(
-        (id_ for id_ in sorted(current_ids - set(silent)) if series[id_].last.leads), None
-    )
-    # Only a leader can send late heartbeats. Periods without a known leader are therefore excluded
-    # from both the stall count and the observed time.
-    watched = Spans(step for one_series in series.values() for step in _watched_steps(one_series))
-    failures = sum(_total_growth(one_series.late, watched) for one_series in series.values())
+    leader = _current_leader(series, current_ids - set(silent))
+    watched = _watched_time(series)
+    failures = _late_heartbeats(series, watched)
     shows_roles = any(one_series.is_leader for one_series in series.values())
     if not watched.seconds or not (leader or failures or shows_roles):
         return None
@@ -110,27 +123,37 @@ def infer_history(
         late = round(failures / max(1, members - 1))
         return MetricHistory(days, missing, leader, silent, (), elections, unmeasured=late)
     changed_s = None
-    if default_ms not in (None, election_ms):
+    periods = [_Period(-math.inf, math.inf, election_ms)]
+    if default_ms is not None and default_ms != election_ms:
         changed_s = _changed_at([series[id_] for id_ in current_ids], watched, elections)
-    periods = [(-math.inf, math.inf, election_ms)]
-    if changed_s is not None and default_ms is not None:
-        periods = [(-math.inf, changed_s, default_ms), (changed_s, math.inf, election_ms)]
+        if changed_s is not None:
+            before = _Period(-math.inf, changed_s, default_ms)
+            periods = [before, _Period(changed_s, math.inf, election_ms)]
     dated: list[Election] = []
     lengths: list[float] = []
-    for start_s, end_s, timeout_ms in periods:
-        period_elections = [
-            replace(election, timeout_ms=timeout_ms)
-            for election in elections
-            if start_s <= election.at_s < end_s
-        ]
-        period = watched.between(start_s, end_s)
-        lengths += lengths_ms(
-            _counts(series, period, period_elections, members, heartbeat_ms, timeout_ms)
-        )
-        dated += period_elections
+    for period in periods:
+        held = period.elections(elections)
+        spans = period.part_of(watched)
+        counts = _counts(series, spans, held, members, heartbeat_ms, period.timeout_ms)
+        lengths += lengths_ms(counts)
+        dated += held
     stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
-    fraction = period.seconds / watched.seconds
+    fraction = periods[-1].part_of(watched).seconds / watched.seconds
     return MetricHistory(days, missing, leader, silent, stalls, tuple(dated), changed_s, fraction)
+
+
+def _current_leader(series: Members, reporting: Iterable[str]) -> str | None:
+    return min((id_ for id_ in reporting if series[id_].last.leads), default=None)
+
+
+def _watched_time(series: Members) -> Spans:
+    """Return the time in which stalls can be counted, because a leader's metrics are available."""
+    return Spans(step for one_series in series.values() for step in _watched_steps(one_series))
+
+
+def _late_heartbeats(series: Members, watched: Spans) -> float:
+    """Count the late heartbeats. A leader counts each of its stalls once for each follower."""
+    return sum(_total_growth(one_series.late, watched) for one_series in series.values())
 
 
 def _watched_steps(series: MemberSeries) -> list[Step]:
@@ -168,10 +191,7 @@ def _counts(
     election_ms: float,
 ) -> Counts:
     """Return the evidence of stalls during a period with a constant election timeout."""
-    late = round(
-        sum(_total_growth(one_series.late, watched) for one_series in series.values())
-        / max(1, members - 1)
-    )
+    late = round(_late_heartbeats(series, watched) / max(1, members - 1))
     explained, unexplained = needless(elections)
     explained = min(late, explained)
     hidden = min(explained, unexplained)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 import raftfast
 from raftfast import Scenario
 from raftfast.output.reports.causes import cause_sentence
-from raftfast.runs.long_run.causes import Causes, find_causes
+from raftfast.runs.long_run.causes import Causes, _tested_causes, find_causes
 from raftfast.runs.long_run.stalls import faultless_with_stalls, scenario_stall_rates
 from raftfast.runs.long_run.trials import LongTrials
 from tests.conftest import HAS_COMPILED
@@ -67,6 +68,27 @@ def test_a_rate_that_only_a_confirming_run_finds_is_due_to_spikes():
     assert find_causes(cluster, [], 500).main == ("latency spikes",)
     assert find_causes(cluster, [], 20).main == (WRITES,)
     assert find_causes(cluster, [], 0.001) == Causes()
+
+
+@pytest.mark.parametrize(
+    ("by_fault", "expected"),
+    [
+        ((0, 0, 0), "from latency spikes or message loss"),
+        ((0, 0, 60), "from message loss or latency spikes"),
+        ((0, 0, 70), "mostly from message loss"),
+        ((60, 0, 0), "from stalls, latency spikes or message loss"),
+        ((55, 0, 40), "from stalls and message loss"),
+        (raftfast.RunError("too slow"), "from latency spikes or message loss"),
+    ],
+)
+def test_causes_that_were_not_told_apart_are_alternatives(by_fault, expected, monkeypatch):
+    monkeypatch.setattr(LongTrials, "needless_by_fault", Mock(side_effect=[by_fault]))
+    monkeypatch.setattr(LongTrials, "needless_per_month", Mock(return_value=100))
+    _tested_causes.cache_clear()
+    latency = {"mixture": [[0.8, 1], [0.2, 1000]]}
+    cluster = Scenario.of("paper", latency=latency, loss=0.003)
+    sentences = cause_sentence(find_causes(cluster, [], 100), "", [])
+    assert sentences == [f"Needless elections come {expected}."]
 
 
 def test_causes_that_do_not_prevail_are_all_named():

@@ -50,8 +50,8 @@ def drawn(monkeypatch):
         sides.extend({metric: row.estimates[metric].value for metric in metrics} for row in rows)
         return draw_rows(rows, metrics, *arguments, **options)
 
-    def spy_on_frontier(*arguments):
-        figure = draw_frontier(*arguments)
+    def spy_on_frontier(*arguments, **options):
+        figure = draw_frontier(*arguments, **options)
         markers = [line for line in figure.axes[0].lines if line.get_marker() == "o"]
         for rate, seconds in (line.get_xydata()[0] for line in markers):
             sides.append({"failover_ms": 1000 * seconds, "needless_per_month": rate})

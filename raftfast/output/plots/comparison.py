@@ -147,6 +147,7 @@ def draw_in_rows(
     label: Callable[[str], str],
     winners: Sequence[str],
     heading: str,
+    marks_best: bool,
 ) -> Figure:
     """Draw a row for each side, in the order of `estimates`, and a panel for each metric."""
     results: dict[Row, Result] = {}
@@ -175,7 +176,14 @@ def draw_in_rows(
 
     rows = list(results)
     return draw_many_sides(
-        rows, metrics, title, facts, draw_curves, name_of=_panel_title, heading=heading
+        rows,
+        metrics,
+        title,
+        facts,
+        draw_curves,
+        name_of=_panel_title,
+        heading=heading,
+        marks_best=marks_best,
     )
 
 

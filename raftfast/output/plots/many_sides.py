@@ -79,15 +79,18 @@ def draw_many_sides(
     made: str = "Simulated",
     name_of: Callable[[str], str] = metric_name,
     heading: str = "",
+    marks_best: bool = True,
 ) -> Figure:
     """Draw a panel for each metric, with the rows in their order. The first metric ranks them.
 
-    `heading` labels the axis with the row names.
+    `heading` labels the axis with the row names. Without `marks_best`, the first rows get the
+    curves, instead of the best rows.
     """
-    shown, curved = _select_rows(rows, metrics[0])
+    shown, curved = _select_rows(rows, metrics[0] if marks_best else None)
     if len(shown) < len(rows):
         others = sum(not row.is_reference for row in rows)
-        facts = f"the best {len(shown) - 1} of {others:,} sides and the reference; {facts}"
+        which = "best" if marks_best else "first"
+        facts = f"the {which} {len(shown) - 1} of {others:,} sides and the reference; {facts}"
     facts += _legend(shown)
     styles = {row: line_style(place) for place, row in enumerate(curved)}
     names = dict(zip(shown, _labels([row.name for row in shown]), strict=True))
@@ -117,14 +120,15 @@ def draw_many_sides(
     return figure
 
 
-def _select_rows(rows: Sequence[Row], metric: str) -> tuple[list[Row], list[Row]]:
+def _select_rows(rows: Sequence[Row], metric: str | None) -> tuple[list[Row], list[Row]]:
     """Return the rows that are shown, in their given order, and the rows that get a curve.
 
     The reference and the user's own strategies take precedence over the best sides in `metric`.
     """
     references = [row for row in rows if row.is_reference]
     ranked = [row for row in rows if not row.is_reference]
-    ranked.sort(key=lambda row: row.cost(metric))
+    if metric is not None:
+        ranked.sort(key=lambda row: row.cost(metric))
     custom = [row for row in ranked if row.is_custom][:_CUSTOM_MAX]
     kept = list(dict.fromkeys([*references, *custom, *ranked]))[:_ROWS_MAX]
     coloured = dict.fromkeys([*references, *custom, *ranked[:_CURVES_MAX]])

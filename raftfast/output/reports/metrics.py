@@ -267,6 +267,7 @@ class MetricColumn:
         direct_ties: Sequence[bool] | None,
         *,
         is_first: bool,
+        marks_best: bool,
     ) -> None:
         self._metric = metric
         self._is_first = is_first
@@ -279,7 +280,7 @@ class MetricColumn:
             self.values.append(row.value if row else None)
             self._lower_bounds.append(row.value_at_least if row else None)
 
-        marks = self._ranking_marks(rows, direct_ties)
+        marks = self._ranking_marks(rows, direct_ties) if marks_best else [""] * len(costs)
         is_tie = MAYBE in marks
         self.marks = [
             "" if number is None else mark for mark, number in zip(marks, self.values, strict=True)
@@ -341,6 +342,7 @@ class SideTable:
         label: Callable[[str], str] = str,
         *,
         is_ranking: bool = False,
+        marks_best: bool = True,
         ties: Mapping[str, Sequence[bool]] | None = None,
         main_time: str = "election_ms",
     ) -> None:
@@ -356,7 +358,9 @@ class SideTable:
             costs = side_costs(pairs, metric)
             direct_ties = ties[metric] if ties else None
             is_first = metric == self.metrics[0]
-            column = MetricColumn(metric, rows[metric], costs, direct_ties, is_first=is_first)
+            column = MetricColumn(
+                metric, rows[metric], costs, direct_ties, is_first=is_first, marks_best=marks_best
+            )
             self.columns[metric] = column
             if column.winner is not None:
                 self.best.setdefault(self.names[column.winner], []).append(metric)

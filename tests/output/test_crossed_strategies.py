@@ -1,0 +1,115 @@
+"""Strategies that are crossed with a condition have no winner, and equal rates look equal."""
+
+import json
+import re
+import shlex
+
+import pytest
+
+import raftfast
+from raftfast.output.reports.compare.report import ComparisonReport
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
+from tests.support.figures import assert_fits
+from tests.support.next_steps import PRINTED
+
+pytestmark = [
+    pytest.mark.skipif(not HAS_COMPILED, reason="needs years of heartbeats"),
+    pytest.mark.usefixtures("rough_rates"),
+]
+
+WINNER = re.compile(r"best|fastest|shortest|sooner|ominated|\*\d")
+TWO = "--strategy uniform,exponential-backoff"
+FILES = {
+    "own.toml": 'preset = "paper"\n[timeouts]\nformula = "low_ms + k*u"\nparameters = { k = 50 }',
+    "three.toml": "[cluster]\nnodes = 3",
+    "seven.toml": "[cluster]\nnodes = 7",
+}
+
+
+@pytest.fixture
+def printed(tmp_path):
+    for name, text in FILES.items():
+        (tmp_path / name).write_text(text, "utf-8")
+
+    def run(line):
+        done = command(*shlex.split(line), cwd=tmp_path)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    return run
+
+
+@pytest.mark.sampled
+@pytest.mark.follows("vary the same keys with")
+@pytest.mark.parametrize(
+    "sides",
+    [
+        f"paper {TWO} -L latency=1,20..40 --servers 3 -s 4",
+        f"paper {TWO} -P nodes=3..7:2 --latency-ms 5 --metrics election_ms.p99",
+        f"paper {TWO} -L nodes=3,5 --stalls 1/day --stall-ms 100..900",
+        f"paper etcd --file three.toml {TWO} -L loss=0,0.01",
+        f"three.toml seven.toml --preset paper {TWO} -L latency=1,9",
+        f"paper {TWO} -L scenario=deaf,flaky-link",
+        "paper -L nodes=3,5 -L strategy=uniform,rotating-followers",
+        "paper -L nodes=3,5 -L 'formula=150+u*50,150+u*200'",
+        "paper uniform 'mine=max(low_ms, 200) + k*u' -p k=70 -L latency=1,9",
+        f"own.toml {TWO} -L latency=1,9",
+        f"paper -p 'formula=150+u*50' {TWO} -L latency=1,9",
+    ],
+)
+def test_the_report_gives_a_sweep_of_the_same_variants_instead_of_a_winner(
+    sides, printed, tmp_path
+):
+    text = printed(f"compare {sides} -n 40 -o compared.json")
+    verdict = PRINTED.sub("", text[text.index("No winner is named") :])
+    assert not WINNER.search(verdict.replace("u*", ""))
+
+    (sweep,) = PRINTED.findall(text)
+    assert ("--stalls" in sweep) == ("margins of error" in text)
+    printed(sweep.replace("\\\n", "") + " -o s.db")
+    compared = json.loads((tmp_path / "compared.json").read_text("utf-8"))
+    with raftfast.SweepResult.open(tmp_path / "s.db") as result:
+        swept = [row["digest"] for row in result.rows()]
+    assert sorted(swept) == sorted(side["digest"] for side in compared["sides"])
+
+
+@pytest.mark.parametrize(
+    "sides",
+    [
+        f"paper etcd {TWO}",
+        f"three.toml seven.toml {TWO}",
+        f"paper {TWO} -L election_ms=150..300,300..600",
+        f"paper {TWO} -L latency=9",
+        "paper -L strategy=uniform -L latency=1,9",
+        "own.toml three.toml -L latency=1,9",
+    ],
+)
+def test_other_comparisons_keep_their_verdicts(sides, printed):
+    text = printed(f"compare {sides} -n 40")
+    assert "No winner" not in text
+    assert "raftfast sweep" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stalls", [None, (0, 0), (1, (100, 900))])
+def test_no_plot_marks_a_winner(stalls):
+    vary = {"strategy": ["uniform", "half=low_ms*(1+u)/2"], "latency": [1, 5, 9]}
+    compared = raftfast.compare("paper", vary=vary, stalls=stalls, trials=200)
+    assert "raftfast.sweep" in str(compared)
+    figure = ComparisonReport(compared).figure()
+    assert_fits(figure)
+    texts = [text.get_text() for text in figure.texts] + [figure.axes[0].get_title("left")]
+    assert not WINNER.search(" ".join(texts))
+    assert all(label.get_fontweight() != "bold" for label in figure.axes[0].get_yticklabels())
+
+
+@pytest.mark.slow
+def test_the_trade_off_plot_does_not_magnify_equal_rates():
+    strategies = ["uniform", "rotating-followers"]
+    compared = raftfast.compare("paper", strategies=strategies, stalls=(1, (100, 2000)), trials=20)
+    (axes,) = ComparisonReport(compared).figure().axes
+    low, high = axes.get_xlim()
+    assert high / low == pytest.approx(4)
+    bars = {tuple(bar.get_segments()[0][:, 0]) for bar in axes.collections}
+    assert bars == {price.expectation.interval("needless_per_month") for price in compared.prices}

@@ -70,7 +70,7 @@ class Lanes:
 
     def reconfigure_network(self, config: LaneConfig) -> None:
         """Change to a configuration that differs only in `lane_config.network_settings`."""
-        self.links.batch.table.load(config.distributions, config.pool)
+        self.links.batch.reconfigure(config)
         self.links.configure(config)
 
     def settle(

@@ -1,20 +1,60 @@
-"""Lets a sweep that continues a results file keep the stalls and crashes of that file."""
+"""Keeps the stalls and crashes of a sweep in its results file, for the sweeps that continue it."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
+from functools import lru_cache
+from pathlib import Path
 from typing import Any
 
+import msgspec
+
+from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
+from raftfast.errors import InputError
+from raftfast.scenarios.loading.resolve import names_file
+from raftfast.scenarios.values.distributions import Distribution, is_valid, parse
 from .storage.opening import open_existing
+
+
+class KeptLengths(dict[str, Any]):
+    """The lengths in the stored stall `options`. A file that they name is not read again."""
+
+    def __init__(self, options: Mapping[str, Any]) -> None:
+        super().__init__(options["for_ms"])
+        self.options = options
+
+
+def file_contents(for_ms: Mapping[str, Any]) -> dict[str, str]:
+    """Return the entry of the stall options that replaces a file of lengths, if there is one."""
+    if not names_file("", for_ms):
+        return {}
+    distribution = parse(for_ms, Origin("stall_ms"), Path())
+    return {"lengths": msgspec.json.encode(distribution).decode()}
+
+
+def stored_lengths(options: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the table of the stalls' lengths, with the stored contents instead of any file."""
+    if "lengths" not in options:
+        return dict(options["for_ms"])
+    return {"mixture": [[1, _decoded(options["lengths"])]]}
+
+
+@lru_cache(maxsize=1)  # All points of a sweep have the same lengths.
+def _decoded(lengths: str) -> Distribution:
+    with suppress(msgspec.DecodeError, RecursionError):
+        distribution = msgspec.json.decode(lengths, type=Distribution)
+        if is_valid(distribution):
+            return distribution
+    raise InputError("the stored lengths of the stalls are damaged; repeat the sweep in a new file")
 
 
 def stall_arguments(stored: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the arguments of `sweep` that repeat the stalls and crashes of a results file."""
     if stored is None:
         return {}
-    stalls = (stored["per_day"], stored["for_ms"]) if stored["for_ms"] else "own"
+    stalls = (stored["per_day"], KeptLengths(stored)) if stored["for_ms"] else "own"
     return {"stalls": stalls, "crashes_per_month": stored["crashes"]}
 
 

@@ -1,4 +1,4 @@
-"""The exact rank test for small samples (Wilcoxon, Mann and Whitney)."""
+"""The rank test of Wilcoxon, Mann and Whitney."""
 
 from __future__ import annotations
 
@@ -9,12 +9,23 @@ import numpy as np
 
 from raftfast._util.array_types import Floats
 
+_EXACT_MAX = 100
+"""The test is exact if a sample has at most this size, where the normal tails are too heavy.
+
+If both samples grow, the exact method takes cubic time, and its rounding errors become huge.
+"""
+
 
 def chance_of_ranks(reference: Floats, other: Floats) -> float:
     """Return the one-sided p-value for `other` being larger. Ties count as evidence against it."""
     inversions = int(np.sort(other).searchsorted(reference, side="right").sum())
     fewer, more = sorted((reference.size, other.size))
-    return _chance_of_inversions(inversions, fewer, more)
+    if fewer <= _EXACT_MAX:
+        return _chance_of_inversions(inversions, fewer, more)
+    pairs = fewer * more
+    deviation = math.sqrt(pairs * (fewer + more + 1) / 12)
+    z = (inversions + 0.5 - pairs / 2) / deviation  # The half is the continuity correction.
+    return math.erfc(-z / math.sqrt(2)) / 2
 
 
 @lru_cache(maxsize=2**14)  # All benchmarks of a suite have the same numbers of runs.

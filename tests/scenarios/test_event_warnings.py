@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from raftfast import Scenario
+from raftfast.scenarios.diagnostics import event_warnings
 from raftfast.scenarios.diagnostics.event_warnings import cumulative_partition_warnings
 
 Table = dict[str, Any]
@@ -63,3 +65,21 @@ def test_partitions_that_add_up_get_one_warning_with_both_remedies(name: str) ->
 @pytest.mark.parametrize("name", APART)
 def test_other_partitions_get_no_warning(name: str) -> None:
     assert warnings_of(APART[name]) == []
+
+
+@pytest.mark.parametrize("ending", ["heals", "for_ms", "a repeating heal"])
+def test_only_neighbouring_partitions_are_compared(ending: str, monkeypatch) -> None:
+    count = 100
+    events = [partition([[i % 5]], at_ms=20 * i) for i in reversed(range(count))]
+    if ending == "heals":
+        events += [{"do": "heal", "at_ms": 20 * i + 10} for i in range(count)]
+    elif ending == "for_ms":
+        events = [event | {"for_ms": 10} for event in events]
+    else:
+        events.append({"do": "heal", "every_ms": 10})
+    precedes = Mock(wraps=event_warnings._precedes)
+    monkeypatch.setattr(event_warnings, "_precedes", precedes)
+    assert warnings_of(events) == []
+    assert precedes.call_count <= 3 * count
+    (warning,) = warnings_of([*events, partition([[1, 2]], at_ms=1005)])
+    assert f"[49] and [{len(events)}]" in warning

@@ -227,10 +227,12 @@ class _Rows:
         statistics = [total, total / len(values), stdev(values), pstdev(values)]
         computed = {i for i in unnumbered if self._equals_any(i, statistics)}
         # The remaining signs are weaker, so they count only in a row with a label.
+        smallest = min(values)
+        weak_statistics = [median(values), len(values)]
         for i in filter(self._has_label, unnumbered):
             # A value far below all samples is a measure of their spread.
-            is_spread = 2 * max(self._values([i]), default=math.inf) < min(values)
-            if is_spread or self._equals_any(i, [median(values), len(values)]):
+            is_spread = 2 * max(self._values([i]), default=math.inf) < smallest
+            if is_spread or self._equals_any(i, weak_statistics):
                 computed.add(i)
         return computed
 

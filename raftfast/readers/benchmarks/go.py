@@ -49,6 +49,9 @@ class _Round:
 
 def read_go(file: TextFile, lines: Sequence[str]) -> Output | None:
     """Return the benchmarks in these lines, or None if there are none."""
+    text = _COLOUR.sub("", "\n".join(lines))
+    if not any(word in text for word in ("Benchmark", "FAIL", "goos: ")):
+        return None  # Scanning the lines of a large table would take seconds.
     scanner = _Scanner()
     for line in lines:
         # A terminal or a web page may have added colours and no-break spaces.

@@ -7,7 +7,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import islice
+from itertools import islice, tee
 from typing import Any
 
 from raftfast._util.units import readings
@@ -31,10 +31,11 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
 
     Several values become a list. The second result holds the last line if that is truncated.
     """
-    lines = ("" if line.lstrip().startswith(("#", "`", "//")) else line for line in file.lines)
-    text = "\n".join(lines).rstrip()
-    if not _START.match(text):
+    code = ("" if line.lstrip().startswith(("#", "`", "//")) else line for line in file.lines)
+    lines, preview = tee(code)
+    if not _START.match(next(filter(str.strip, preview), "")):
         return None
+    text = "\n".join(lines).rstrip()
     if re.search(r",\s*+[\]}]", text):
         text = _LAST_COMMA.sub(r"\1", text)
     decoder = json.JSONDecoder()
@@ -180,6 +181,7 @@ def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> Text
     are_columns = all(_is_flat(part) and len(part) == len(parts[0]) for part in parts)
     if len(parts) < 2 or not are_columns:
         return None
+    file.check_cells(sum(map(len, parts)))
     return _table_from_rows(file, [list(value), *zip(*parts, strict=True)], 0)
 
 
@@ -192,6 +194,7 @@ def _table_from_list(file: TextFile, value: list[Any], name: str) -> TextTable |
         return None
     if all(isinstance(part, str) and part[:1].isalpha() for part in value):
         return None
+    file.check_cells(len(value))
     rows = [[to_cell(part) or "-"] for part in value]
     return _table_from_rows(file, [[name], *rows], 0) if name else _table_from_rows(file, rows, 1)
 
@@ -233,6 +236,7 @@ def _table_from_named_records(
 def _table_from_records(
     file: TextFile, nested: Sequence[Mapping[str, Any]], name: str
 ) -> TextTable:
+    file.check_cells(sum(map(len, nested[1:-1])))  # The first and the last record may be skipped.
     records = [dict(_fields(record, "", 0)) for record in nested]
     usual = set(Counter(map(tuple, records)).most_common(1)[0][0])
     # Skip an unusual first or last record. A log may begin with its settings and end with a

@@ -244,8 +244,9 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
         table.left_out["title"] += table.titles
         del lines[: len(settings)]
     marks = _SEPARATORS + (" " if spaces else "")
-    file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
-    cells = _split([line for _, line in lines], separators, spaces)
+    texts = [line for _, line in lines]
+    file.check_cells(max(map("".join(texts).count, marks)))
+    cells = _split(file, texts, separators, spaces)
     table.rows = [Row(lines[i][0], list(map(clean_cell, row))) for i, row in cells]
     _keep_missing_values(table.rows)
     return table.trim()
@@ -287,12 +288,14 @@ def _is_markdown_line(line: str) -> bool:
     return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
 
 
-def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
+def _split(file: TextFile, texts: list[str], separators: str, spaces: bool) -> _Lines:
     """Split lines into cells, using the separator that gives the most lines of equal width."""
     best = 0.0
     chosen = ""
     cells = [(i, [text]) for i, text in enumerate(texts)]
-    unquoted = _QUOTED.sub("", "\n".join(texts))
+    unquoted = "\n".join(texts)
+    if '"' in unquoted:  # This only saves time.
+        unquoted = _QUOTED.sub("", unquoted)
     for separator in separators:
         if separator in unquoted:
             split = _cells(texts, separator)
@@ -302,6 +305,7 @@ def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
                 cells = split
     may_have_words = re.search(r'[ \t"]', "".join(texts))
     if may_have_words and (not chosen or (chosen == "," and _has_decimal_commas(texts))):
+        file.check_cells(sum(map(len, map(str.split, texts))) - len(texts))
         words = [(i, _words(text)) for i, text in enumerate(texts)]
         fraction = _regular_fraction(words, " ")
         if fraction and fraction >= best and (spaces or _are_columns(texts, words)):

@@ -17,6 +17,7 @@ from raftfast.scenarios.strategies.formulas import names_in
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)
+_UNUSED = "has no effect, because none of the strategies uses it"
 
 KeyValues = tuple[tuple[str, float], ...]
 """The value of each key that is searched."""
@@ -55,44 +56,69 @@ def entrants(
     Raises InputError if a strategy or a bound is invalid, or if no strategy uses a bound.
     """
     for key, (low, high) in bounds.items():
-        if key != RATIO and not named_strategies.is_parameter(key):
-            problem = f"only {RATIO} and {PARAMETERS}.NAME can have bounds; to vary a key, use -L"
-            raise InputError(problem, key=key)
-        if not low < high or (key == RATIO and low < 1):
-            least = " of at least 1" if key == RATIO else ""
-            raise Origin(key).wrong([low, high], f"must be two ascending numbers{least}")
+        _check_bound(key, low, high)
         if not searches:
             raise InputError("has bounds, but parameters are fixed; give it one value", key=key)
-    # A formula is valid only once its parameters have values.
-    values = {key: interval[0] for key, interval in bounds.items() if key != RATIO}
+
     by_name: dict[str, Entrant] = {}
     for strategy in strategies:
-        scenarios = tuple(
-            environment
-            if strategy is None
-            else environment.replace(**values).with_strategy(strategy)
-            for environment in environments
-        )
+        scenarios = _scenarios(strategy, environments, bounds)
         name = scenarios[0].strategy or "default"
         if name in by_name and by_name[name].scenarios != scenarios:
             raise InputError(f"two strategies are called {name}; rename one", key="strategy")
-        for key in filter(environments[0].is_given, scenarios[0]._resolved.given.replaced):
-            warnings.warn(f"{key}: has no effect on {name}, which sets it", Notice, stacklevel=4)
-        ranges = _bounds(scenarios[0], environments[0], bounds) if searches else {}
-        for key, (low, high) in ranges.items():
-            if key in bounds and (low, high) != tuple(bounds[key]):
-                problem = f"is searched from {low:g} to {high:g} for {name}"
-                reason = "given bounds only widen the usual range"
-                warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=4)
-        by_name[name] = Entrant(name, scenarios, ranges)
-    for key in bounds.keys() - {key for entrant in by_name.values() for key in entrant.bounds}:
-        raise InputError("has no effect, because none of the strategies uses it", key=key)
-    used = {name for entrant in by_name.values() for name in entrant.scenarios[0].parameters}
-    for name in sorted(dict(environments[0].timeouts.parameters or ()).keys() - used):
-        if name not in environments[0].parameters:
-            problem = "has no effect, because none of the strategies uses it"
-            warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=4)
-    return list(by_name.values())
+        searched = _bounds(scenarios[0], environments[0], bounds) if searches else {}
+        by_name[name] = Entrant(name, scenarios, searched)
+        _warn_of_overridden_input(by_name[name], environments[0], bounds)
+
+    found = list(by_name.values())
+    for key in bounds:
+        if not any(key in entrant.bounds for entrant in found):
+            raise InputError(_UNUSED, key=key)
+    _warn_of_unused_parameters(found, environments[0])
+    return found
+
+
+def _check_bound(key: str, low: float, high: float) -> None:
+    if key == RATIO:
+        if not 1 <= low < high:
+            raise Origin(key).wrong([low, high], "must be two ascending numbers of at least 1")
+    elif not named_strategies.is_parameter(key):
+        problem = f"only {RATIO} and {PARAMETERS}.NAME can have bounds; to vary a key, use -L"
+        raise InputError(problem, key=key)
+    elif not low < high:
+        raise Origin(key).wrong([low, high], "must be two ascending numbers")
+
+
+def _scenarios(
+    strategy: object, environments: Sequence[Scenario], bounds: Bounds
+) -> tuple[Scenario, ...]:
+    if strategy is None:
+        return tuple(environments)
+    # A formula is valid only once its parameters have values.
+    values = {key: low for key, (low, _) in bounds.items() if key != RATIO}
+    return tuple(scenario.replace(**values).with_strategy(strategy) for scenario in environments)
+
+
+def _warn_of_overridden_input(entrant: Entrant, environment: Scenario, wanted: Bounds) -> None:
+    """Warn of the user's keys that a strategy replaces, and of the bounds that it widens."""
+    for key in entrant.scenarios[0]._resolved.given.replaced:
+        if environment.is_given(key):
+            problem = f"has no effect on {entrant.name}, which sets it"
+            warnings.warn(f"{key}: {problem}", Notice, stacklevel=5)
+    for key, (low, high) in entrant.bounds.items():
+        if key in wanted and (low, high) != tuple(wanted[key]):
+            problem = f"is searched from {low:g} to {high:g} for {entrant.name}"
+            reason = "given bounds only widen the usual range"
+            warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=5)
+
+
+def _warn_of_unused_parameters(found: Iterable[Entrant], environment: Scenario) -> None:
+    used = set(environment.parameters)
+    for entrant in found:
+        used.update(entrant.scenarios[0].parameters)
+    given = dict(environment.timeouts.parameters or ())
+    for name in sorted(given.keys() - used):
+        warnings.warn(f"{PARAMETERS}.{name}: {_UNUSED}", Notice, stacklevel=5)
 
 
 def _bounds(scenario: Scenario, environment: Scenario, wanted: Bounds) -> Bounds:

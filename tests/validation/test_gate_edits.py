@@ -26,6 +26,7 @@ EDITS = [
     ("recovery from a site loss", CAREFUL | REGIONS, {"places": [*3 * ["east"], "mid", "west"]}),
     ("repeated failovers", CAREFUL | REGIONS, {"formula": PREFER("2 <= server < 4")}),
     ("stability in short pauses", WRITES, {"heartbeat_ms": 400}),
+    ("stability without writes", CAREFUL | {"writes_per_s": 200}, {"heartbeat_ms": 480}),
     (
         "stability in a disk stall",
         WRITES | {"writes_block": "nothing"},

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import weakref
 from types import SimpleNamespace
 
 import pytest
 
+import raftfast
 from raftfast.checks import runner
+from raftfast.checks.baselines import throughput
 from raftfast.checks.baselines.throughput import Throughput
 from tests.support.checks import LAN, Folder
 
@@ -44,3 +47,19 @@ def test_the_simulator_is_timed_on_demand(tmp_path, monkeypatch, capsys, argumen
     code, out, _ = here.check("--against", "b.json", "-n", 50, *arguments)
     assert (code, len(measurements)) == (0, 2 if is_timed else 0)
     assert "nan" not in out
+
+
+def test_saving_keeps_one_worker_at_a_time(tmp_path, monkeypatch):
+    alive = weakref.WeakSet()
+    counts = []
+
+    class CountedWorker(throughput.Worker):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            alive.add(self)
+            counts.append(len(alive))
+
+    monkeypatch.setattr(throughput, "Worker", CountedWorker)
+    monkeypatch.setattr(throughput, "_timed", lambda _: throughput.TURN_S)
+    raftfast.check("paper", under=["leader-crash", "slow-disk"], trials=5, save=tmp_path / "b.json")
+    assert max(counts) == 1

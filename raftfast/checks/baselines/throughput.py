@@ -75,7 +75,8 @@ class Meter:
     """
 
     def __init__(self, scenario: Scenario, trials: int | None = None) -> None:
-        self._worker = Worker(engine_config(scenario), engines.name())
+        self._config = engine_config(scenario)
+        self._worker: Worker | None = None
         self._seed = scenario.seed
         trials_tried = 1
         taken_s = self._run(trials_tried)
@@ -102,6 +103,7 @@ class Meter:
         for _ in range(self._rounds):
             reference_s = sum(_timed(self._reference) for _ in range(self._repeats)) / self._repeats
             self._ratios.append(self._trials * reference_s / self._run(self._trials))
+        self._worker = None  # Its buffers take megabytes, and each scenario keeps its meter.
         ratios = sorted(self._ratios)
         low, high = quantile_ranks(len(ratios), 0.5)
         assert low is not None and high is not None
@@ -109,6 +111,8 @@ class Meter:
         return Throughput(median, ratios[low - 1], ratios[high - 1], self._trials)
 
     def _run(self, count: int) -> float:
+        if self._worker is None:
+            self._worker = Worker(self._config, engines.name())
         worker = self._worker
         return run_interruptibly(
             lambda: _timed(lambda: worker.run(self._seed, 0, count)), worker.stop

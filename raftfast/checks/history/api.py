@@ -179,7 +179,22 @@ def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterat
                 f"For {joined(metrics)} of {name}, the first version with a value is "
                 f"{versions[first].name}, and the last is {versions[last].name}."
             )
+    yield from _fault_notes(versions, all_trends)
     yield from _censoring_notes(versions, all_trends)
+
+
+def _fault_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
+    names = list({trend.name for trend in all_trends if trend.fault_changes})
+    if not names:
+        return
+    changes = sorted({version for trend in all_trends for version in trend.fault_changes})
+    places = listed(versions[version].name for version in changes)
+    subject = f"fault of {names[0]}" if len(names) == 1 else f"faults of {len(names)} scenarios"
+    yield (
+        f"The {subject} changed at {places}, so better results there do not count as improvements. "
+        "Saving a baseline scales built-in faults to the election timeout, whereas a check uses "
+        "the scale of its baseline."
+    )
 
 
 def _outlier_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import pairwise
 
 import numpy as np
@@ -38,8 +39,12 @@ def report(*trends):
             [trend([200, 300, 201])],
             "p50 of lan changed in 2 steps up and down, but the last version",
         ),
-        ([trend([200, 220, 300])], "rose by 50 %, in 2 steps."),
-        ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
+        ([trend([200, 220, 300])], "rose by 50 %, mostly at v2 (+36.4 %)."),
+        ([trend([200, 230, 270, 300])], "rose by 50 %, in 3 steps."),
+        ([trend([200, 900, 200, 300])], "rose by 50 %, mostly at v3"),
+        ([trend([200, 50, 200, 300])], "rose by 50 %, mostly at v3"),
+        ([trend([300, 210, 200])], "fell by 33 %, mostly at v1"),
+        ([trend([200, 250, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
         ([trend([200, 300]), trend([50, 20], "messages.mean")], "p50 of lan rose by 50"),
         (
@@ -75,8 +80,8 @@ def test_every_format_has_the_values_of_a_trend():
         {"index": 2, "version": "v2", "subject": "Edit 2", "before": 200, "after": 250}
     ]
     assert [row[2:] for row in shown.csv()[1][1:]] == [
-        ["v1", "day 1", "Edit 1", 200, 199, 202, False, None, False],
-        ["v2", "day 2", "Edit 2", 250, 249, 252, True, None, False],
+        ["v1", "day 1", "Edit 1", 200, 199, 202, False, None, False, False],
+        ["v2", "day 2", "Edit 2", 250, 249, 252, True, None, False, False],
     ]
 
 
@@ -169,3 +174,11 @@ def test_a_change_is_shown_only_if_a_bound_proves_it(tmp_path, only):
     lines = str(raftfast.history(*sorted(tmp_path.glob("*.csv")))).splitlines()
     row = next(x for x in lines if x.startswith("election_ms.p50  "))
     assert row.endswith(" ?" if only else "at least +10.9 %")
+
+
+def test_the_plot_begins_with_the_headline_and_continues_with_the_largest_changes():
+    lasts = [210, 220, 230, 240, 250, 20, 260, 300]
+    trends = [replace(trend([200, last]), name=f"to {last}") for last in lasts]
+    panels = report(*trends).figure().axes
+    names = [axes.get_title("left").partition(":")[0] for axes in panels]
+    assert names == [f"to {last}" for last in (300, 20, 260, 250, 240, 230)]

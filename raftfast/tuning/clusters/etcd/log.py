@@ -15,7 +15,7 @@ from raftfast.tuning.clusters.logs.process_log import ProcessLog
 from raftfast.tuning.clusters.logs.timestamps import LogClock, Time
 
 _HEX = rb"([0-9a-f]{1,16})"
-_LOST_LEASE = b"leaderelection lost"
+_LOST_LEASE = b"eaderelection lost"  # The scheduler writes a capital L.
 """A Kubernetes controller logs this before it exits. k3s and RKE2 share their log with etcd."""
 # Every relevant line contains one of these strings. Searching for them is much faster than parsing
 # every line.
@@ -153,6 +153,8 @@ _CHANGED_PEER = re.compile(
 _STEP_DOWN = re.compile(_HEX + rb" stepped down to follower since quorum is not active")
 _INFO = (b'"info', b"INFO", b" I | ", b" N | ", b"\tinfo\t", b" info ", b",info,", b";info;")
 """The spellings of the info level, at which etcd logs its elections."""
+_ROUTINE_INFO = (b"finished scheduled compaction", b"store.index: compact", b"saved snapshot")
+"""Messages that show the info level in a log without level tags, such as syslog."""
 _NAME = re.compile(rb"\{Name:(\S+) ClientURLs")
 # Matches the messages that must not be skipped silently: late heartbeats, slow disk writes and
 # elections.
@@ -289,7 +291,7 @@ class EtcdLog:
     def add(self, block: bytes) -> None:
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE_BYTES])
-        self.has_info = self.has_info or any(mark in block for mark in _INFO)
+        self.has_info = self.has_info or any(mark in block for mark in _INFO + _ROUTINE_INFO)
         # PD logs the messages of its embedded etcd in its own format, without a component name.
         etcd_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
         if block.startswith(b'{"level"') and b"caller" not in block[:_SAMPLE_BYTES]:

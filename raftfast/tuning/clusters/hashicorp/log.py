@@ -46,6 +46,22 @@ _EVENT = re.compile(
 )
 _MARKS = re.compile(rb"raft|transferr|from active operation|starting leave|as sealed|barrier init")
 """Every line that matches `_EVENT` contains one of these strings, which are faster to find."""
+_INFO = (
+    b"INFO",
+    b'"info',
+    b"Node at ",
+    b"nitial configuration",
+    b"lection won",
+    b"New leader elected",
+    b"cluster leadership acquired",
+    b"pipelining replication",
+    b"tarting snapshot up to",
+    b"snapshot complete up to",
+    b"raft: Snapshot to ",
+    b"ompacting logs",
+    b"serf: EventMember",
+)
+"""The tags of the info level, and messages of that level, because syslog can omit the tags."""
 _CONTACT = re.compile(
     rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
 )
@@ -142,7 +158,7 @@ class HashicorpLog:
             self.process = ProcessLog(self.system, self._clock)
         if self.process is None:
             return
-        self.has_info = self.has_info or b"INFO" in block or b'"info' in block
+        self.has_info = self.has_info or any(mark in block for mark in _INFO)
         self.has_pre_vote = self.has_pre_vote or bool(_PRE_VOTE.search(block))
         lines = block.strip().splitlines()
         for edge_lines in (lines[:_EDGE_LINES], lines[:-_EDGE_LINES:-1]):

@@ -259,6 +259,7 @@ class ClusterData:
         leader_errors: The errors that leaders logged as they stepped down or crashed.
         vacancy: The reason why the last leader's term ended, if the logs show no successor.
         lacks_winners: Whether only the winner logs an election, and some members have no log.
+        is_timeout_bound: Whether `election_ms` is only an upper bound on the current timeout.
     """
 
     members: tuple[Member, ...]
@@ -297,6 +298,7 @@ class ClusterData:
     leader_errors: tuple[LoggedFailure, ...] = ()
     vacancy: Cause | None = None
     lacks_winners: bool = False
+    is_timeout_bound: bool = False
 
     @property
     def interval_ms(self) -> float:

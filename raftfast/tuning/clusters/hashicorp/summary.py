@@ -30,12 +30,14 @@ from raftfast.tuning.clusters.shutdowns import (
     shutdowns,
 )
 from .causes import HashicorpCauses
-from .log import FOLLOWER_TIMEOUTS, HashicorpLog
+from .log import FOLLOWER_TIMEOUTS, LATE_FACTOR, HashicorpLog
 from .servers import server_histories
 
 _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 """A member that starts without a leader campaigns within this many election timeouts. Vault
 triples its timeouts at first."""
+_MULTIPLIER_MS = 1000.0
+"""The election timeout with a multiplier of 1, which is the lowest."""
 
 
 class _Timers(NamedTuple):
@@ -46,6 +48,8 @@ class _Timers(NamedTuple):
     current_ms: float
     logged_ms: float
     lease_ms: float
+    is_bound: bool
+    """Whether the logs show only that the timeout is at most `known_ms`."""
 
 
 def summarise(
@@ -105,6 +109,7 @@ def summarise(
         pre_vote=has_pre_vote or None,
         vacancy=causes.vacancy(),
         lacks_winners=len(servers) < size,
+        is_timeout_bound=timers.is_bound,
     )
 
 
@@ -117,11 +122,15 @@ def _infer_timers(
     leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
     silences_ms = [contact.silent_ms for log in logs for contact in log.failed_contacts]
     logged_ms, notes = _logged_timeout_ms(silences_ms, given_ms or default_ms, leases_per_timeout)
+    lease_ms = logged_ms / leases_per_timeout
     known_ms = given_ms
+    is_bound = False
     if given_ms is None and logged_ms != default_ms:
         known_ms = logged_ms
-    lease_ms = logged_ms / leases_per_timeout
-    return _Timers(known_ms, known_ms or default_ms, logged_ms, lease_ms), notes
+        # Only a punctual lease check shows the lease. A late check also fits any shorter lease.
+        is_late = min(silences_ms) > LATE_FACTOR * lease_ms
+        is_bound = is_late and logged_ms > _MULTIPLIER_MS
+    return _Timers(known_ms, known_ms or default_ms, logged_ms, lease_ms, is_bound), notes
 
 
 def _stalls(logs: Sequence[HashicorpLog], lease_ms: float) -> tuple[list[Stall], int]:
@@ -195,9 +204,9 @@ def _logged_timeout_ms(
     longest_ms = min(silences_ms, default=math.inf) * leases_per_timeout
     if longest_ms >= current_ms:
         return current_ms, []
-    multiplier = max(1, math.floor(longest_ms / 1000))
+    multiplier = max(1, math.floor(longest_ms / _MULTIPLIER_MS))
     note = (
         f"A leader has logged {min(silences_ms):.0f} ms without contact, so the logs were written "
         f"with a multiplier of at most {multiplier}."
     )
-    return 1000.0 * multiplier, [note]
+    return _MULTIPLIER_MS * multiplier, [note]

@@ -15,6 +15,8 @@ FIRST_TERM = 2
 OPENING_S = 120.0
 """A log counts as beginning at its member's start if it shows a start this early, in seconds."""
 HEARTBEAT_MS = 100.0
+SLOW_SYNC_MS = 1000
+"""etcd warns about a sync that takes longer than this."""
 _PERCENTILE_COUNT = 10_000
 
 
@@ -192,6 +194,10 @@ class Histogram:
             if count
         ]
 
+    @property
+    def longest_ms(self) -> float:
+        return max(high_ms for _, _, high_ms in self.buckets())
+
     def quantile_ms(self, share: float) -> float:
         """Return a quantile in ms, assuming that values are spread evenly within each bucket."""
         left = share * sum(self.counts)
@@ -204,6 +210,11 @@ class Histogram:
     def share_above(self, ms: float) -> float:
         """Return the fraction of the values that are known to be longer than `ms`."""
         return sum(count for count, low_ms, _ in self.buckets() if low_ms >= ms) / sum(self.counts)
+
+
+def disk_risk(syncs: Histogram) -> tuple[float, float]:
+    """Return a key that orders disks by their longest stall, and then by the 99th percentile."""
+    return max(syncs.longest_ms, SLOW_SYNC_MS), syncs.quantile_ms(0.99)
 
 
 @dataclass(frozen=True)

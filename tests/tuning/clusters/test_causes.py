@@ -253,7 +253,7 @@ def silent(at_s, peer, ms):
 def test_only_late_lease_checks_are_stalls_and_the_shortest_bounds_the_timeout(tmp_path):
     lines = [
         silent(0, "a", 1300),  # A multiplier of at most 2, and so a lease of 1 s.
-        silent(1, "a", 2300),  # The same follower is still down.
+        silent(1, "a", 2300),  # The same follower is still down, and the leader stays.
         silent(100, "a", 2900),
         silent(100.04, "b", 1800),
         (100.5, "failed to contact quorum"),
@@ -262,7 +262,7 @@ def test_only_late_lease_checks_are_stalls_and_the_shortest_bounds_the_timeout(t
         (43_200, "snapshot"),
     ]
     data = vault(tmp_path, lines)
-    assert [x.length_ms for x in data.stalls] == [1300, 1800]
+    assert [x.length_ms for x in data.stalls] == [1800]
     assert [(x.cause, x.timeout_ms) for x in data.elections] == [("stall", 2000), ("quorum", 2000)]
     assert (data.election_ms, data.lease_ms, data.unmeasured_stalls) == (2000, 1000, 1)
     assert (len(data.members), data.days, data.timeout_changed) == (5, 0.5, False)

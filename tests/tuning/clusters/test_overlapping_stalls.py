@@ -16,7 +16,7 @@ def read(folder, lines):
         (10.09, "a", [3680]),
         (13.6, "a", [3680]),
         (13.7, "a", [3680, 3610]),
-        (10.09, "b", [3680, 3610]),
+        (10.09, "b", [3610]),  # Only the second server steps down.
     ],
 )
 def test_a_slow_leader_logs_one_stall_in_lines_that_are_apart(tmp_path, second_s, host, lengths_ms):

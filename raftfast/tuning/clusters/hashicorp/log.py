@@ -102,6 +102,8 @@ _REWIND_S = 2.0
 _NS_PER_MS = 1e6
 SAME_CHECK_S = 0.05
 """The longest time in seconds between log lines that belong to the same lease check."""
+_STEP_DOWN_LEASES = 3
+"""Even a slow leader logs its step-down within this many leases of a failed lease check."""
 LATE_FACTOR = 1.05
 """A lease check counts as late if it reports more than this many leases without contact."""
 
@@ -271,6 +273,7 @@ class HashicorpLog:
         """Return the stalls of known length, and the times at which the member stepped down."""
         by_writer: dict[tuple[str, int], list[Stall]] = {}
         warned_s: dict[str, float] = {}
+        final = _final_contacts(self.events, lease_ms)
         for check in _lease_checks(self.failed_contacts):
             # Use only the first line about each follower. A follower that is down is logged at
             # every check, and its later lines do not show how late the check ran.
@@ -281,7 +284,7 @@ class HashicorpLog:
             ]
             warned_s |= {event.peer: event.at_s for event in check}
             length_ms = min((event.silent_ms for event in first), default=0.0)
-            if length_ms > LATE_FACTOR * lease_ms:
+            if length_ms > LATE_FACTOR * lease_ms and final.intersection(first):
                 earlier = by_writer.setdefault((check[0].host, check[0].part), [])
                 end_s = check[0].at_s
                 start_s = end_s - length_ms / 1000
@@ -321,6 +324,24 @@ def _contact(line: bytes) -> tuple[str, float]:
         return str(fields["server-id"]), silent_ms if 0 < silent_ms < math.inf else 0.0
     except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
         return "", 0.0
+
+
+def _final_contacts(events: Sequence[ServerEvent], lease_ms: float) -> set[ServerEvent]:
+    """Return the last line about each silent follower that a leader logged as it stepped down.
+
+    A stalled leader has heard from no follower. A leader that stays has merely lost a minority.
+    """
+    delay_s = _STEP_DOWN_LEASES * lease_ms / 1000
+    latest: dict[tuple[str, int], dict[str, ServerEvent]] = {}
+    final: set[ServerEvent] = set()
+    for event in events:
+        writer = event.host, event.part
+        if event.kind == "contact":
+            latest.setdefault(writer, {})[event.peer] = event
+        elif event.kind in ("quorum", "follower", "newer"):
+            contacts = latest.pop(writer, {}).values()
+            final.update(contact for contact in contacts if event.at_s - contact.at_s <= delay_s)
+    return final
 
 
 def _lease_checks(contacts: Sequence[ServerEvent]) -> list[list[ServerEvent]]:

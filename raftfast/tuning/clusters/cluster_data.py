@@ -146,6 +146,15 @@ class Shutdown:
 
 
 @dataclass(frozen=True)
+class Unreachable:
+    """A member that the leader could not reach between two Unix times."""
+
+    member: str
+    start_s: float
+    end_s: float
+
+
+@dataclass(frozen=True)
 class LoggedFailure:
     """An error that a leader logged as it stepped down or crashed, with its Unix time."""
 
@@ -271,6 +280,7 @@ class ClusterData:
         vacancy: The reason why the last leader's term ended, if the logs show no successor.
         lacks_winners: Whether only the winner logs an election, and some members have no log.
         is_timeout_bound: Whether `election_ms` is only an upper bound on the current timeout.
+        unreachable: The members that the leader still cannot reach when its log ends.
     """
 
     members: tuple[Member, ...]
@@ -310,6 +320,7 @@ class ClusterData:
     vacancy: Cause | None = None
     lacks_winners: bool = False
     is_timeout_bound: bool = False
+    unreachable: tuple[Unreachable, ...] = ()
 
     @property
     def interval_ms(self) -> float:

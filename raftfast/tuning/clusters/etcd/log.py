@@ -52,6 +52,7 @@ _MARKS = (
     b"removed remote peer",
     b"added peer ",
     b"added remote peer",
+    b" became active",
     b"since quorum is not active",
     b"because lease has expired",
     _LOST_LEASE,
@@ -62,7 +63,9 @@ _MARKS = (
     b'"MESSAGE" : [',
 )
 _PROBE_MARKS = (b"prober detected unhealthy", b"health check for peer")
-"""These frequent warnings are read only from logs without info lines, which hide campaigns."""
+_EDGE_PROBES = 200
+"""Failed probes are frequent. Info lines show each recovery, so if a log has them, only this many
+probes are read at each end of a block."""
 _LINE_MAX = 8192
 """The number of bytes that are read from each line. The longest line that etcd logs is its startup
 message, at about 3 kB."""
@@ -137,6 +140,9 @@ _SYNC = re.compile(rb"\btook" + _VALUE + rb"|sync duration of ([^,]+),")
 _FAILED_PROBE = re.compile(
     rb"unhealthy status.*remote-peer-id\W{1,8}%(id)s\b|for peer %(id)s could not connect"
     % {b"id": _HEX}
+)
+_ACTIVE_PEER = re.compile(
+    rb"%(id)s became active|became active.*peer[-_]id\W{1,8}%(id)s\b" % {b"id": _HEX}
 )
 _NEW_ELECTION = re.compile(_HEX + rb" is starting a new election")
 _VERSION = re.compile(
@@ -237,6 +243,9 @@ class EtcdLog:
     pauses: list[Pause] = field(default_factory=list)
     failed_probes: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the peer's id for each report that a peer is unreachable."""
+    skips_probes: bool = False
+    reconnections: list[tuple[float, str]] = field(default_factory=list)
+    """The Unix time and the peer's id for each report that a peer is reachable again."""
     voters: tuple[float, frozenset[str]] | None = None
     """The Unix time of the latest membership configuration, and the ids of its voting members."""
     all_voters: set[str] = field(default_factory=set)
@@ -286,6 +295,9 @@ class EtcdLog:
 
     @property
     def unreachable(self) -> set[str]:
+        """The peers of failed probes, which identify the members if there are no info lines."""
+        if self.has_info:
+            return set()
         return {peer for _, peer in self.failed_probes}
 
     def add(self, block: bytes) -> None:
@@ -329,7 +341,11 @@ class EtcdLog:
 
     def _add_marked_lines(self, block: bytes) -> None:
         """Read the lines in one pass, because the clock infers missing years from their order."""
-        marked_starts = line_starts(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS)
+        probe_starts = sorted(line_starts(block, _PROBE_MARKS))
+        if self.has_info and len(probe_starts) > 2 * _EDGE_PROBES:
+            del probe_starts[_EDGE_PROBES:-_EDGE_PROBES]
+            self.skips_probes = True
+        marked_starts = line_starts(block, _MARKS).union(probe_starts)
         process_starts = self.process.relevant_offsets(block)
         for at in sorted(marked_starts | process_starts):
             if at in marked_starts:
@@ -429,7 +445,7 @@ class EtcdLog:
             self.all_voters |= voters
         else:
             self._add_campaign(line, at_s)
-            self._add_failed_probe(line, at_s)
+            self._add_peer_status(line, at_s)
             self._add_settings(entry, line, at_s)
             return False
         return True
@@ -499,9 +515,11 @@ class EtcdLog:
             self.campaigns_s.append((at_s, match[1].decode()))
             self.own_ids.add(match[1].decode())
 
-    def _add_failed_probe(self, line: bytes, at_s: float) -> None:
+    def _add_peer_status(self, line: bytes, at_s: float) -> None:
         if peer := _FAILED_PROBE.search(line):
             self.failed_probes.append((at_s, _id(peer)))
+        elif peer := _ACTIVE_PEER.search(line):
+            self.reconnections.append((at_s, _id(peer)))
 
     def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
         if match := _VERSION.search(line):

@@ -20,6 +20,7 @@ from raftfast.tuning.clusters.cluster_data import (
     Member,
     Outage,
     Shutdown,
+    Unreachable,
     needless,
 )
 from raftfast.tuning.clusters.logs.process_log import ProcessEvent
@@ -54,6 +55,7 @@ from raftfast.tuning.clusters.shutdowns import (
     overlapping_downtimes,
     shutdowns,
 )
+from raftfast.tuning.clusters.unreachable import PeerReport, still_unreachable
 from .causes import EtcdCauses
 from .log import EtcdLog, Pause
 from .member_facts import add_hint_and_syncs, add_log_facts, add_metric_facts
@@ -243,6 +245,7 @@ class EtcdSummary:
             leader_errors=_leader_errors(events, timeline),
             lost_leases=len(exits.spans),
             vacancy=causes.vacancy(),
+            unreachable=tuple(self._unreachable(timeline.leader_at(math.inf), logged.end_s)),
         )
         if history:
             data = self._with_history(data, history, interval_ms)
@@ -290,6 +293,20 @@ class EtcdSummary:
             hides_elections=False,
             vacancy=None,
         )
+
+    def _unreachable(self, leader: str | None, end_s: float) -> Iterator[Unreachable]:
+        """Yield the voters that are unreachable at the end of any log that may be the leader's."""
+        by_writer = defaultdict(list)
+        for log in self.logs:
+            is_from_follower = leader and log.own_ids and leader not in log.own_ids
+            if not is_from_follower:
+                by_writer[frozenset(log.own_ids), log.host].append(log)
+        for logs in by_writer.values():
+            for failure in _unreachable_peers(logs, self._voters):
+                is_learner = self.is_size_known and failure.member not in self.ids
+                is_follower = not is_learner and failure.member not in {leader, *self.removed}
+                if is_follower and failure.end_s > end_s - COLLECTED_S:
+                    yield failure
 
     def _hides_elections(self) -> bool:
         """Return whether too much of the logged time lacks the info lines that show elections."""
@@ -573,6 +590,17 @@ def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:
     changes = sorted(change for log in logs for change in log.connections)
     is_open = {peer: was_opened for _, was_opened, peer in changes}
     return {peer for peer in is_open if not is_open[peer]}
+
+
+def _unreachable_peers(logs: Sequence[EtcdLog], size: int) -> list[Unreachable]:
+    """Return the peers that are unreachable at the end of one member's logs."""
+    reports = []
+    for log in logs:
+        reports += [PeerReport(at_s, peer) for at_s, peer in log.failed_probes]
+        reports += [PeerReport(at_s, peer, is_reached=True) for at_s, peer in log.reconnections]
+    end_s = Spans(log.span for log in logs if log.span).end_s
+    gap_s = math.inf if any(log.skips_probes for log in logs) else GAP_S
+    return still_unreachable(reports, end_s, size, gap_s)
 
 
 def _leader_errors(events: Events, timeline: TermHistory) -> tuple[LoggedFailure, ...]:

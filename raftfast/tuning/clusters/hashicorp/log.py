@@ -37,6 +37,7 @@ _EVENT = re.compile(
     rb"|(?P<follower>entering follower state)|(?P<newer>has newer term)"
     rb"|(?P<campaign>entering candidate state|election timeout reached)"
     rb"|(?P<lost>heartbeat timeout (?:from \S+ )?reached)|(?P<unreachable>failed to heartbeat to)"
+    rb"|(?P<reached>pipelining replication)|(?P<removed>removed peer)"
     rb"|(?P<transferred>transferred leadership)"
     rb"|(?P<transferring>transferring leadership|starting leadership transfer)"
     rb"|(?P<resigning>stepping down from active operation|removed ourself)"
@@ -46,6 +47,8 @@ _EVENT = re.compile(
 )
 _MARKS = re.compile(rb"raft|transferr|from active operation|starting leave|as sealed|barrier init")
 """Every line that matches `_EVENT` contains one of these strings, which are faster to find."""
+_OPTIONAL = ("campaign", "lost", "unreachable", "reached", "removed")
+"""The kinds of lines that are skipped in silence if they have no timestamp."""
 _INFO = (
     b"INFO",
     b'"info',
@@ -69,6 +72,7 @@ _ADDRESS = rb"([\w.:\[\]-]+:\d+)"
 # These patterns match text, JSON, and the text of versions without server ids.
 _PEERS = {
     "newer": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer'),
+    "reached": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|to peer ' + _ADDRESS),
     "lost": re.compile(rb'(?:last-leader(?:-addr)?|timeout from )[\\":=]+ ?"?' + _ADDRESS),
     "unreachable": re.compile(rb'(?:\bpeer[\\":= ]+|heartbeat to )' + _ADDRESS),
 }
@@ -198,7 +202,7 @@ class HashicorpLog:
     def _add_event(self, kind: str, line: bytes) -> None:
         time = self._clock.read(line)
         peer, silent_ms = _contact(line) if kind == "contact" else ("", 0.0)
-        if time is None and kind in ("campaign", "lost", "unreachable"):
+        if time is None and kind in _OPTIONAL:
             return
         if time is None or (kind == "contact" and not silent_ms):
             self.unread += 1
@@ -215,7 +219,7 @@ class HashicorpLog:
             kind,
             peer=peer,
             silent_ms=silent_ms,
-            peer_address=_field(_PEER_ADDRESS, line) if kind == "newer" else "",
+            peer_address=_field(_PEER_ADDRESS, line) if kind in ("newer", "reached") else "",
             term=int(_field(_TERM, line) or 0),
             address=_field(_OWN_ADDRESS, line),
             host=parse_host(line),

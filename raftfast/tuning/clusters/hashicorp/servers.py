@@ -6,6 +6,7 @@ only when it changes its role, and only in logs in text format.
 
 from __future__ import annotations
 
+import math
 import os
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
@@ -14,9 +15,25 @@ from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
 
+from raftfast.tuning.clusters.cluster_data import Unreachable
+from raftfast.tuning.clusters.unreachable import PeerReport, still_unreachable
 from .log import SAME_CHECK_S, HashicorpLog, ServerEvent
 
 _at_s = attrgetter("at_s")
+_LEADING = (
+    "leader",
+    "contact",
+    "quorum",
+    "newer",
+    "unreachable",
+    "reached",
+    "removed",
+    "transferring",
+    "transferred",
+    "resigning",
+    "failed commit",
+)
+"""The kinds of events that only a leader logs."""
 
 
 @dataclass
@@ -30,6 +47,12 @@ class ServerHistory:
     last_s: float
     has_info: bool
 
+    @property
+    def last_led_s(self) -> float:
+        """The Unix time of the server's last line as leader, or -inf if there is no such line."""
+        times_s = (event.at_s for event in self.events if event.kind in _LEADING)
+        return max(times_s, default=-math.inf)
+
     def between(self, start_s: float, end_s: float) -> list[ServerEvent]:
         first = bisect_left(self.events, start_s, key=_at_s)
         return self.events[first : bisect_right(self.events, end_s, key=_at_s)]
@@ -38,6 +61,24 @@ class ServerHistory:
         """Yield the events up to a Unix time, the latest first."""
         count = bisect_right(self.events, end_s, key=_at_s)
         return (self.events[index] for index in reversed(range(count)))
+
+    def unreachable_followers(self, size: int) -> list[Unreachable]:
+        # Lease checks name a follower by its id, and heartbeats by its address. Use only one kind
+        # of line, so that no follower is named twice.
+        by_id = still_unreachable(self._peer_reports("contact"), self.last_s, size)
+        return by_id or still_unreachable(self._peer_reports("unreachable"), self.last_s, size)
+
+    def _peer_reports(self, failure: str) -> list[PeerReport]:
+        reports = []
+        for event in self.events:
+            if event.kind == failure and event.peer:
+                reports.append(PeerReport(event.at_s, event.peer, silent_s=event.silent_ms / 1000))
+            elif event.kind == "reached":
+                reports.append(PeerReport(event.at_s, event.peer, is_reached=True))
+                reports.append(PeerReport(event.at_s, event.peer_address, is_reached=True))
+            elif event.kind == "removed":
+                reports.clear()  # The line has no address, but other failures will be repeated.
+        return reports
 
     def is_continued_by(self, later: ServerHistory) -> bool:
         """Return whether another file is a rotated log of this server, or repeats its lines."""

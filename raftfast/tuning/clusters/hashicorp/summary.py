@@ -19,9 +19,16 @@ from raftfast.tuning.clusters.cluster_data import (
     Member,
     Outage,
     Stall,
+    Unreachable,
 )
 from raftfast.tuning.clusters.metrics.member_series import Spans
-from raftfast.tuning.clusters.outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
+from raftfast.tuning.clusters.outages import (
+    COLLECTED_S,
+    GAP_S,
+    MEMBERS_MIN,
+    distinct_outages,
+    outages,
+)
 from raftfast.tuning.clusters.shutdowns import (
     Events,
     add_unnamed_files,
@@ -31,7 +38,7 @@ from raftfast.tuning.clusters.shutdowns import (
 )
 from .causes import HashicorpCauses
 from .log import FOLLOWER_TIMEOUTS, LATE_FACTOR, HashicorpLog
-from .servers import server_histories
+from .servers import ServerHistory, server_histories
 
 _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 """A member that starts without a leader campaigns within this many election timeouts. Vault
@@ -110,6 +117,7 @@ def summarise(
         vacancy=causes.vacancy(),
         lacks_winners=len(servers) < size,
         is_timeout_bound=timers.is_bound,
+        unreachable=_unreachable(servers, size),
     )
 
 
@@ -151,6 +159,14 @@ def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
     followers = max(len({contact.peer for contact in log.failed_contacts}) for log in logs)
     nodes = max(MEMBERS_MIN, followers + 1)
     return nodes if nodes % 2 else nodes + 1
+
+
+def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachable, ...]:
+    """Return the followers that the last leader cannot reach, unless its log is outdated."""
+    leader = max(servers, key=lambda server: server.last_led_s)
+    if any(server.last_s > leader.last_s + COLLECTED_S for server in servers):
+        return ()
+    return tuple(leader.unreachable_followers(size))
 
 
 def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | None, ...], ...]:

@@ -150,6 +150,8 @@ class HashicorpLog:
     voters: int = 0
     """The number of voters when the member last started, or 0 if it is unknown."""
     has_pre_vote: bool = False
+    hosts: set[str] = field(default_factory=set)
+    """The hosts that wrote Raft lines, if the file names them."""
     _unsettled: list[tuple[Time, ServerEvent]] = field(default_factory=list)
     _samples: list[Time] = field(default_factory=list)
     _error_line: bytes = b""
@@ -172,6 +174,8 @@ class HashicorpLog:
             if time := next(filter(None, map(self._clock.read, dated)), None):
                 self._samples.append(time)
         for line in lines:
+            if b"raft" in line and (host := parse_host(line)):
+                self.hosts.add(host)
             if _MARKS.search(line) and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
             elif _is_local_error(line):

@@ -79,7 +79,9 @@ def summarise(
     events = add_unnamed_files({}, {}, files)
     size = max(nodes, len(events), *(log.voters for log in logs))
     servers = server_histories(logs)
-    if len(servers) < size:
+    has_led = any(server.last_led_s > -math.inf for server in servers)
+    shows_leader = has_led or _logged_servers(logs, servers) >= size
+    if shows_leader and len(servers) < size:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     causes = HashicorpCauses(servers, stalls, size, logged_ms, timers.lease_ms)
     logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
@@ -103,7 +105,7 @@ def summarise(
         stall_threshold_ms=timers.lease_ms,
         elections=causes.elections(),
         days=days,
-        leader_days=days or None,
+        leader_days=days if days and shows_leader else None,
         notes=tuple(notes),
         share_at_timeout=float(logged_ms >= timers.current_ms),
         timeout_changed=logged_ms != timers.current_ms,
@@ -159,6 +161,17 @@ def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
     followers = max(len({contact.peer for contact in log.failed_contacts}) for log in logs)
     nodes = max(MEMBERS_MIN, followers + 1)
     return nodes if nodes % 2 else nodes + 1
+
+
+def _logged_servers(logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory]) -> int:
+    """Count the servers that have a log. Consecutive files without names may be rotated logs."""
+    hosts = {host for log in logs for host in log.hosts}
+    simultaneous = 0
+    for server in servers:
+        at_s = (server.first_s + server.last_s) / 2
+        overlapping = sum(other.first_s <= at_s <= other.last_s for other in servers)
+        simultaneous = max(simultaneous, overlapping)
+    return max(len(hosts), simultaneous)
 
 
 def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachable, ...]:

@@ -281,6 +281,8 @@ class ClusterData:
         lacks_winners: Whether only the winner logs an election, and some members have no log.
         is_timeout_bound: Whether `election_ms` is only an upper bound on the current timeout.
         unreachable: The members that the leader still cannot reach when its log ends.
+        undated_changes: The number of leader changes that `elections` lacks, because the logs show
+            neither their time nor their cause.
     """
 
     members: tuple[Member, ...]
@@ -321,6 +323,7 @@ class ClusterData:
     lacks_winners: bool = False
     is_timeout_bound: bool = False
     unreachable: tuple[Unreachable, ...] = ()
+    undated_changes: int = 0
 
     @property
     def interval_ms(self) -> float:
@@ -337,7 +340,15 @@ class ClusterData:
     @property
     def needless(self) -> tuple[int, int]:
         """The counts of needless elections that known stalls do and do not explain."""
-        return needless(self.elections)
+        explained, unexplained = needless(self.elections)
+        return explained, unexplained + self.undated_changes
+
+    @property
+    def changes(self) -> dict[str, int]:
+        """The number of leader changes for each cause."""
+        counts = changes(self.elections)
+        counts["unknown"] += self.undated_changes
+        return counts
 
     @property
     def paused_ms(self) -> list[float]:

@@ -1,12 +1,13 @@
 """Reconstructs the leaders of a hashicorp/raft cluster, and finds why each was replaced.
 
-Only the winner logs an election, and only a leader's own log shows how its term ended.
+Only the winner is certain to log an election, and only a leader's own log shows how its term
+ended.
 """
 
 from __future__ import annotations
 
 import math
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
@@ -22,7 +23,8 @@ from raftfast.tuning.clusters.cluster_data import (
 )
 from raftfast.tuning.clusters.outages import GAP_S, is_brief
 from .log import FOLLOWER_TIMEOUTS, LATE_FACTOR, ServerEvent
-from .servers import ServerHistory
+from .servers import ServerHistory, count_simultaneous
+from .sightings import SeenChange, further_changes
 
 _STEP_DOWN_S = 1.0
 """The lines about one step-down are logged within this many seconds of each other."""
@@ -236,8 +238,34 @@ class HashicorpCauses:
         self._patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
         self._stalls_s = {stall.end_s for stall in stalls}
         self._terms = _ordered_leaderships(servers)
+        self._has_all_logs = count_simultaneous(servers) >= size
 
-    def elections(self) -> tuple[Election, ...]:
+    def elections(self) -> tuple[tuple[Election, ...], int]:
+        """Return the elections, and the number of further leader changes at an unknown time."""
+        elections = self._elections_from_leaders()
+        undated = 0
+        for change in further_changes(self._servers, elections):
+            if self._has_log_of_winner(change):
+                continue
+            if change.at_s is None:
+                undated += 1
+            else:
+                election = self._unexplained(change.at_s, change.old_leader)
+                election = replace(election, new_leader=change.new_leader, doubt="no log")
+                insort(elections, election, key=attrgetter("at_s"))
+        return tuple(elections), undated
+
+    def _has_log_of_winner(self, change: SeenChange) -> bool:
+        """Return whether a change is already counted, however much the servers' clocks differ."""
+        at_s = change.earliest_s
+        if self._has_all_logs and self._shows_all_winners(at_s):
+            return True
+        winners = (server for server in self._servers if change.new_leader in server.addresses)
+        return any(
+            server.has_info and server.first_s <= at_s <= server.last_s for server in winners
+        )
+
+    def _elections_from_leaders(self) -> list[Election]:
         elections = []
         for old, new in pairwise([None, *self._terms, None]):
             if old and new and new.won and self._is_successor(old, new.server, new.won):
@@ -250,7 +278,7 @@ class HashicorpCauses:
                     new.server, new.won, is_earliest=old is None
                 )
                 elections.append(_set_winner(election, new.server, new.won))
-        return tuple(elections)
+        return elections
 
     def vacancy(self) -> Cause | None:
         """Return why the last leader's term ended, if the logs show no successor."""

@@ -38,6 +38,7 @@ _EVENT = re.compile(
     rb"|(?P<campaign>entering candidate state|election timeout reached)"
     rb"|(?P<lost>heartbeat timeout (?:from \S+ )?reached)|(?P<unreachable>failed to heartbeat to)"
     rb"|(?P<reached>pipelining replication)|(?P<removed>removed peer)"
+    rb"|(?P<denied>since we have a leader)|(?P<announced>new leader elected)"
     rb"|(?P<transferred>transferred leadership)"
     rb"|(?P<transferring>transferring leadership|starting leadership transfer)"
     rb"|(?P<resigning>stepping down from active operation|removed ourself)"
@@ -45,9 +46,11 @@ _EVENT = re.compile(
     rb"|(?P<initialised>security barrier initialized)",
     re.IGNORECASE,
 )
-_MARKS = re.compile(rb"raft|transferr|from active operation|starting leave|as sealed|barrier init")
+_MARKS = re.compile(
+    rb"raft|transferr|from active operation|starting leave|as sealed|barrier init|New leader"
+)
 """Every line that matches `_EVENT` contains one of these strings, which are faster to find."""
-_OPTIONAL = ("campaign", "lost", "unreachable", "reached", "removed")
+_OPTIONAL = ("campaign", "lost", "unreachable", "reached", "removed", "denied", "announced")
 """The kinds of lines that are skipped in silence if they have no timestamp."""
 _INFO = (
     b"INFO",
@@ -69,10 +72,14 @@ _CONTACT = re.compile(
     rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
 )
 _ADDRESS = rb"([\w.:\[\]-]+:\d+)"
+_LEADER = re.compile(rb'\b[Ll]eader(?:-address)?[\\":=]+ ?[\\"]*' + _ADDRESS)
 # These patterns match text, JSON, and the text of versions without server ids.
 _PEERS = {
     "newer": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer'),
     "reached": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|to peer ' + _ADDRESS),
+    "follower": _LEADER,
+    "denied": _LEADER,
+    "announced": re.compile(rb'(?:\bpayload[\\":= ]+|elected: (?!payload=))([^\s"\\]+)'),
     "lost": re.compile(rb'(?:last-leader(?:-addr)?|timeout from )[\\":=]+ ?"?' + _ADDRESS),
     "unreachable": re.compile(rb'(?:\bpeer[\\":= ]+|heartbeat to )' + _ADDRESS),
 }

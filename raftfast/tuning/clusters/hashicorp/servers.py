@@ -109,6 +109,14 @@ def server_histories(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
     return servers
 
 
+def count_simultaneous(servers: Sequence[ServerHistory]) -> int:
+    """Return the highest number of logs at one time. Consecutive logs may be from one server."""
+    return max(
+        sum(other.first_s <= server.first_s < other.last_s for other in servers)
+        for server in servers
+    )
+
+
 def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
     by_writer = defaultdict(list)
     for event in log.events:

@@ -38,7 +38,7 @@ from raftfast.tuning.clusters.shutdowns import (
 )
 from .causes import HashicorpCauses
 from .log import FOLLOWER_TIMEOUTS, LATE_FACTOR, HashicorpLog
-from .servers import ServerHistory, server_histories
+from .servers import ServerHistory, count_simultaneous, server_histories
 
 _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 """A member that starts without a leader campaigns within this many election timeouts. Vault
@@ -80,10 +80,12 @@ def summarise(
     size = max(nodes, len(events), *(log.voters for log in logs))
     servers = server_histories(logs)
     has_led = any(server.last_led_s > -math.inf for server in servers)
-    shows_leader = has_led or _logged_servers(logs, servers) >= size
+    hosts = {host for log in logs for host in log.hosts}
+    shows_leader = has_led or max(len(hosts), count_simultaneous(servers)) >= size
     if shows_leader and len(servers) < size:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     causes = HashicorpCauses(servers, stalls, size, logged_ms, timers.lease_ms)
+    elections, undated_changes = causes.elections()
     logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
@@ -103,7 +105,7 @@ def summarise(
         fsyncs_per_s=None,
         stalls=tuple(stalls),
         stall_threshold_ms=timers.lease_ms,
-        elections=causes.elections(),
+        elections=elections,
         days=days,
         leader_days=days if days and shows_leader else None,
         notes=tuple(notes),
@@ -120,6 +122,7 @@ def summarise(
         lacks_winners=len(servers) < size,
         is_timeout_bound=timers.is_bound,
         unreachable=_unreachable(servers, size),
+        undated_changes=undated_changes,
     )
 
 
@@ -161,17 +164,6 @@ def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
     followers = max(len({contact.peer for contact in log.failed_contacts}) for log in logs)
     nodes = max(MEMBERS_MIN, followers + 1)
     return nodes if nodes % 2 else nodes + 1
-
-
-def _logged_servers(logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory]) -> int:
-    """Count the servers that have a log. Consecutive files without names may be rotated logs."""
-    hosts = {host for log in logs for host in log.hosts}
-    simultaneous = 0
-    for server in servers:
-        at_s = (server.first_s + server.last_s) / 2
-        overlapping = sum(other.first_s <= at_s <= other.last_s for other in servers)
-        simultaneous = max(simultaneous, overlapping)
-    return max(len(hosts), simultaneous)
 
 
 def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachable, ...]:

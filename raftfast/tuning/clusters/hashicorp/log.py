@@ -16,6 +16,7 @@ import math
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
@@ -110,6 +111,8 @@ FOLLOWER_TIMEOUTS = 4
 """A follower without a leader campaigns within this many election timeouts."""
 _REWIND_S = 2.0
 """If the time goes back by more than this many seconds, another log begins in the same file."""
+_FIRST_RELEASE_S = datetime(2014, 1, 1, tzinfo=UTC).timestamp()
+"""An earlier time comes from a clock that was not yet set, and does not extend the log."""
 _NS_PER_MS = 1e6
 SAME_CHECK_S = 0.05
 """The longest time in seconds between log lines that belong to the same lease check."""
@@ -201,6 +204,8 @@ class HashicorpLog:
             events.reverse()  # Log collectors export the latest line first.
         self.times_s = [settled(time) for time in self._samples]
         self.times_s += [event.at_s for event in events]
+        if max(self.times_s, default=0.0) > _FIRST_RELEASE_S:
+            self.times_s = [at_s for at_s in self.times_s if at_s > _FIRST_RELEASE_S]
         jumps = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
         parts = list(accumulate(jumps, initial=0))
         if parts[-1] and not events[0].host:  # Exits cannot be assigned to these parts.

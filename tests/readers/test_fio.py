@@ -30,3 +30,21 @@ def test_only_one_job_may_have_synced():
     ):
         with pytest.raises(InputError, match=says):
             sync_percentiles(text, "fio")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "sync (usec): min=420, max=6104.0k, avg=5\n" + TEXT,
+        "sync (nsec): min=420, max=6104M, avg=5\n" + TEXT,
+        "clat (msec): min=1, max=9000\nsync (msec): min=1, max=6104, avg=5\n" + TEXT,
+        JSON.replace('"percentile"', '"max": 6104000000, "percentile"'),
+    ],
+)
+def test_only_the_slowest_sample_takes_the_maximum(text):
+    assert as_samples(sync_percentiles(text, "fio"))[-2:] == pytest.approx([35, 6104])
+
+
+def test_a_maximum_below_the_rounded_percentiles_changes_nothing():
+    text = "sync (usec): min=420, max=34900, avg=5\n" + TEXT
+    assert sync_percentiles(text, "fio") == sync_percentiles(TEXT, "fio")

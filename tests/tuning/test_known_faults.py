@@ -4,7 +4,7 @@ import json
 import re
 from collections import Counter
 from functools import cache
-from itertools import product
+from itertools import combinations, product
 
 import pytest
 
@@ -13,7 +13,15 @@ from raftfast.tuning.clusters.cluster_files import read_cluster
 from tests.support.command import raftfast as command
 from tests.support.examples import some
 from validation.known_faults.judge import VIEWS, is_harmful, judged, paired
-from validation.known_faults.recording import MEMBERS, RECORDINGS, STAMP, Change, Recording, shifted
+from validation.known_faults.recording import (
+    MEMBERS,
+    RECORDINGS,
+    STAMP,
+    WON,
+    Change,
+    Recording,
+    shifted,
+)
 
 NAMES = sorted(path.name for path in RECORDINGS.iterdir())
 MIXED = ["etcd34-mixed-1", "etcd35-prevote-mixed-1", "nomad-mixed-1", "consul-once-1"]
@@ -65,6 +73,29 @@ def test_needless_elections_never_lead_to_a_shorter_timeout(tmp_path, name):
     files, leader = logs(tmp_path, name), recorded(name).episodes[1]["leader"]
     assert not is_harmful(recorded(name), files)
     assert not is_harmful(recorded(name), [files[leader - 1]])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.usefixtures("rough_rates")
+def test_the_log_of_a_server_that_never_led_gives_no_all_clear(tmp_path, name):
+    for file in logs(tmp_path, name):
+        if not WON.search(file.read_text("utf-8")):
+            advice = raftfast.tune(file)
+            assert not advice.reached and not advice.has_rates
+            assert "meets the limit" not in " ".join(str(advice).split())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith("etcd")])
+@pytest.mark.parametrize("layout", ["month", "burst"])
+def test_no_set_of_logs_shows_more_changes_than_were_won(tmp_path, name, layout):
+    """The judge pairs changes by their time, so it does not see the changes without a time."""
+    files = logs(tmp_path, name, layout)
+    wins = sum(len(WON.findall(file.read_text("utf-8"))) for file in files)
+    for count in (1, 2, 3):
+        for subset in combinations(files, count):
+            assert sum(read_cluster(subset).changes.values()) < wins  # The first is no change.
 
 
 def rotated(texts):

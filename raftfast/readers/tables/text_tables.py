@@ -292,7 +292,7 @@ def _split(file: TextFile, texts: list[str], separators: str, spaces: bool) -> _
     """Split lines into cells, using the separator that gives the most lines of equal width."""
     best = 0.0
     chosen = ""
-    cells = [(i, [text]) for i, text in enumerate(texts)]
+    cells: _Lines = []
     unquoted = "\n".join(texts)
     if '"' in unquoted:  # This only saves time.
         unquoted = _QUOTED.sub("", unquoted)

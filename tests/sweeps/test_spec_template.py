@@ -1,13 +1,16 @@
-"""The example spec runs, also with its commented lines."""
+"""The example spec runs, and recommends a configuration that one would deploy."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
 import raftfast
 from raftfast.sweeps.specs.spec import Spec, template
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as command
 
 
 def file(folder: Path, text: str, name: str = "wan.toml") -> Path:
@@ -28,34 +31,12 @@ def test_the_template_runs(tmp_path: Path, engine: str) -> None:
 
 
 @pytest.mark.slow
-def test_the_commented_lines_of_the_template_work(tmp_path: Path) -> None:
-    lines = template().splitlines()
-
-    def uncommented(*names: str, last: bool = True) -> Spec:
-        text = list(lines)
-        for name in names:
-            places = [
-                i
-                for i, line in enumerate(lines)
-                if line.startswith("# ") and line.split()[1].strip('"[]') == name
-            ]
-            place = places[-1 if last else 0]
-            text[place] = text[place].removeprefix("# ")
-        spec = Spec.load(file(tmp_path, "\n".join(text), "sweep.toml"))
-        spec.validate()
-        return spec
-
-    grid = uncommented().size - 1
-    assert uncommented("adaptive", "metric", "precision", "max_trials").adaptive is not None
-    for key, times in (
-        ("node.process_ms", 2),
-        ("network.duplicate", 5),
-        ("node.drift_ppm", 6),
-        ("preset", 3),
-    ):
-        assert uncommented(key, last=False).size == times * grid + 1
-    assert uncommented("under", last=False).scenario(0).scenario.event
-    assert uncommented("under").size == 2 * grid + 1
-    keys = ("node.process_ms", "network.duplicate", "protocol.repoll_ms", "timeouts.timer")
-    sample = ("sample", "method", "points", "sample.keys")
-    assert uncommented(*sample, *keys).size == 50 * grid + 1
+@pytest.mark.skipif(not HAS_COMPILED, reason="needs years of heartbeats")
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("line", re.findall(r"^# +raftfast (.*?) +#", template(), re.MULTILINE))
+def test_the_commands_in_the_template_recommend_pre_vote(tmp_path: Path, line: str) -> None:
+    file(tmp_path, template(), "FILE.toml")
+    done = command(*line.split(), "-n", "200", cwd=tmp_path)
+    _, recommendation, table, *_ = done.stdout.split("\n\n")
+    assert re.match(r"Use election-timeout = \d+ and pre_vote = on", recommendation)
+    assert table.startswith("Mean time without a leader"), "a risk precedes the table"

@@ -6,8 +6,10 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
+from raftfast.output.reports.sweep.importance import sentences
 from raftfast.statistics.effects import Levels, levels_in_grid
 from raftfast.sweeps.analysis.effects.effect_grid import EffectGrid
+from raftfast.sweeps.analysis.importance import Importance, _effects_marked_negligible
 from raftfast.sweeps.specs.axes import Axis
 
 
@@ -98,3 +100,35 @@ def test_a_sampled_key_is_judged_where_the_other_keys_are_best(repeats):
     _, effect = grid.effects()
     assert grid.among_good(effect) == pytest.approx({10: 6, 40: 5}[repeats])
     assert (grid.cost_of_ignoring(effect), grid.largest_effect(effect)) == (0, None)
+
+
+def marked_effects(deviations, error):
+    """Return the effects in a grid where only the first key matters, apart from the deviations."""
+    sizes = zip("abcd", deviations.shape, strict=True)
+    axes = [Axis((key,), (list(range(size)),), None) for key, size in sizes]
+    values = deviations + np.arange(len(deviations)).reshape(-1, 1, 1, 1)
+    return _effects_marked_negligible(EffectGrid(axes, values, np.full(values.shape, error)), 0.1)
+
+
+@pytest.mark.parametrize("place", range(3))
+@pytest.mark.parametrize(
+    ("change", "error", "matters"),
+    [(0.11, 0.01, True), (-0.11, 0.01, True), (0.09, 0.01, False), (0.11, 0.025, False)],
+)
+def test_a_key_with_a_clear_large_effect_at_one_point_is_not_negligible(
+    place, change, error, matters
+):
+    deviations = np.zeros((4, 4, 4, 3))
+    deviations[3, 1, 2, place] = change
+    deviations[3, 1, 2, place - 1] = np.nan
+    effects = marked_effects(deviations, error)
+    assert effects[-1].negligible != matters
+    text = " ".join(sentences(Importance("messages.mean", effects, [], 0, 0)))
+    assert ("you can ignore" in text) != matters
+    assert ("depends on the other keys" in text) == matters
+
+
+def test_noise_alone_rarely_keeps_a_key():
+    random = np.random.default_rng(1)
+    grids = [random.normal(0, 0.03, (6, 6, 6, 2)) for _ in range(40)]
+    assert sum(marked_effects(noise, 0.03)[-1].negligible for noise in grids) >= 36

@@ -119,6 +119,11 @@ def sentences(ranking: Importance, suggested: Collection[str] = ()) -> list[str]
     ]
     if top and negligible:
         notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")
+    if local := [_names(effect.best) for effect in measured if effect.matters_locally]:
+        notes.append(
+            f"The effect of {joined(local)} depends on the other keys: it is small on average, but "
+            "large at some points."
+        )
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
         notes.append(_interaction(ranking, interactions[0]))

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from textwrap import wrap
 from typing import TYPE_CHECKING
 
 import click
 
+from raftfast._util.wrapping import wrap
 from raftfast.cli.options import format_option
 from raftfast.cli.output import show
 from raftfast.cli.scenario_options import complete_preset

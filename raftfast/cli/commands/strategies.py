@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING
@@ -11,6 +10,7 @@ import click
 
 from raftfast._util.toml import inline, pairs
 from raftfast._util.wording import joined, time
+from raftfast._util.wrapping import wrap
 from raftfast.cli.options import format_option
 from raftfast.cli.output import show
 from raftfast.output import formats
@@ -251,7 +251,7 @@ def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
             lines.append("")
         paragraphs = [f"{heading}: {text}" for heading, text in details]
         for paragraph in [title, *paragraphs]:
-            lines += [f"# {line}" for line in textwrap.wrap(paragraph, WIDTH - 2)]
+            lines += [f"# {line}" for line in wrap(paragraph, WIDTH - 2)]
         lines += toml.strip().splitlines()
     return Lines(lines, indent=0)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from textwrap import fill
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -12,6 +11,7 @@ from matplotlib.figure import Figure
 
 from raftfast._util.array_types import Floats
 from raftfast._util.wording import number
+from raftfast._util.wrapping import fill
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time

@@ -16,6 +16,8 @@ from matplotlib.textpath import text_to_path
 from matplotlib.ticker import FuncFormatter, Locator, LogLocator, MaxNLocator, NullLocator
 from matplotlib.transforms import Bbox, BboxBase
 
+from raftfast._util.wrapping import split_at_breaks
+
 _TICKS_MIN, _TICKS_MAX = 3, 9
 _GAP_PT = 3
 _HINTING = 1.03
@@ -49,7 +51,7 @@ def plain_log_ticks(axis: Axis) -> None:
 def wrap(text: Text, width_in: float) -> None:
     """Break a text into lines of at most this width. matplotlib's own wrapping leaves no margin."""
     font = text.get_fontproperties()
-    words = text.get_text().split(" ")
+    words = split_at_breaks(text.get_text())
     with warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing")
         widths_pt = {word: _width_pt(word, font) for word in {" ", *words}}

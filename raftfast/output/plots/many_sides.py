@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from textwrap import wrap
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from raftfast._util.wording import number, shorten_all
+from raftfast._util.wrapping import wrap
 from raftfast.statistics.estimate import Estimate
 from raftfast.statistics.metric import Metric
 from .style import (

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import textwrap
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import pairwise
@@ -17,6 +16,7 @@ from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from raftfast._util.wording import counted
+from raftfast._util.wrapping import wrap
 from raftfast.runs.traces.timeline import (
     STATE_HEADER,
     Arrow,
@@ -299,7 +299,7 @@ def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[_PlacedCaption]:
     for caption, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
         characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
         lines = [caption.heading] if caption.heading else []
-        lines += textwrap.wrap(caption.text, characters)
+        lines += wrap(caption.text, characters)
         laid_out.append(_PlacedCaption(x, left, lines, bool(caption.heading)))
     return laid_out
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
 
 from raftfast._util.wording import counted, joined
+from raftfast._util.wrapping import wrap
 from raftfast.scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
 from .events import Sides, TraceEvent, link_fault_text, servers_text
@@ -145,10 +145,11 @@ def summary_lines(terms: Iterable[Term], events: Sequence[TraceEvent]) -> list[s
     entries += _rule_actions(events)
     entries.sort(key=lambda entry: entry[0])
     indent = " " * (_TERM_COLUMN + 9)
-    wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=indent, break_on_hyphens=False)
     lines = []
     for at_ms, text in entries:
-        lines += wrapper.wrap(f"{at_ms:9.1f}  {text}")
+        lines += wrap(
+            f"{at_ms:9.1f}  {text}", _WIDTH, subsequent_indent=indent, break_on_hyphens=False
+        )
     return lines
 
 

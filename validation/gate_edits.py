@@ -50,6 +50,8 @@ OWN_FILES = (
         "scenario.kind": "leader-crash",
     },
 )
+DISK = {"p50": 2, "p99": 15, "max": 100}
+LONGEST_WRITE = "node.persist_ms.max"
 BUILT_IN = ("bridge", "deaf", "partition-heal", "rejoin", "rolling-restart", "rolling-upgrade")
 
 
@@ -61,7 +63,7 @@ def draw_cluster(rng):
     else:
         keys["network.latency_ms"] = {"uniform": rng.choice([[0.2, 1], [1, 5]])}
     if rng.random() < 0.5:
-        keys |= {"scenario.writes_per_s": 20, "node.persist_ms": {"lognormal": [2, 0.4]}}
+        keys |= {"scenario.writes_per_s": 20, "node.persist_ms": DISK}
     return keys
 
 
@@ -118,6 +120,8 @@ def choices(old):
         "node.drift_ppm": [200],
         "scenario.writes_per_s": [0, 5, 50],
     }
+    if old.scenario.writes_per_s:
+        values[LONGEST_WRITE] = [low * factor for factor in (0.3, 0.6, 1.5, 3, 6)]
     if old.network.places:
         values["network.places"] = [
             [REGIONS[0]] * rest + [REGIONS[1 + x % 2] for x in range(minority)],
@@ -131,7 +135,7 @@ def choices(old):
 COMMON = (
     *("timeouts.election_ms", "timeouts.candidate_ms", "timeouts.heartbeat_ms", "cluster.nodes"),
     *("timeouts.strategy", "timeouts.formula", "protocol.pre_vote", "protocol.check_quorum"),
-    *("network.places", "node.persist_ms", "node.writes_block"),
+    *("network.places", "node.persist_ms", "node.writes_block", LONGEST_WRITE),
 )
 """The keys that users edit most. They are drawn three times as often as the others."""
 
@@ -142,6 +146,8 @@ def draw_edit(rng, keys, old):
     while True:
         (key,) = rng.choices(list(values), [3 if key in COMMON else 1 for key in values])
         value = rng.choice(values[key])
+        if key == LONGEST_WRITE:
+            key, value = "node.persist_ms", DISK | {"max": value}
         edited = {**keys, key: value}
         if key == "cluster.nodes" and old.network.places:
             edited["network.places"] = spread(value)
@@ -183,6 +189,8 @@ def mean(result, measurement):
 
 
 def deposed(scenario, unit_ms, fault, for_ms):
+    if fault == "idle pause":  # Without writes, only heartbeats restart the followers' timers.
+        return deposed(scenario.replace(writes_per_s=0), unit_ms, "pause", for_ms)
     if fault == "disk-stall" and not scenario.scenario.writes_per_s:
         return 0.0
     event = {"do": fault, "who": "leader", "for_ms": for_ms}
@@ -305,7 +313,9 @@ def cases(seed, count):
             for line in f"init --check {FILE} --force", "check --save baseline.json -j 1":
                 if command(line):
                     sys.exit(f"`raftfast {line}` failed for {keys}")
-            faults = ("pause", "disk-stall") if old.scenario.writes_per_s else ("pause",)
+            faults = ["pause"]
+            if old.scenario.writes_per_s:
+                faults += ["idle pause", "disk-stall"]
             survived = {fault: survived_ms(old, fault) for fault in faults}
             before = measures(old, old, survived)
         key, value, new = draw_edit(rng, keys, old)

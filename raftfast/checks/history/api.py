@@ -77,6 +77,8 @@ def history(
     for name in map(single_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
+        if name == thresholds.NEEDLESS:
+            raise InputError(f"{name}: a baseline does not store this rate", key="--metrics")
     unit_ms = unit_length_ms(unit)
 
     def read_times(path: str) -> dict[str, Elections]:

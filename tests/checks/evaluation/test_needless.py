@@ -1,0 +1,153 @@
+"""Thresholds on needless_per_month, and the threshold that `init --check` writes."""
+
+import csv
+import json
+import re
+import tomllib
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast.checks.evaluation import needless
+from raftfast.cli import main
+from raftfast.runs.long_run.spikes import SpikeRun
+
+pytestmark = [
+    pytest.mark.usefixtures("in_tmp_path", "untimed_checks"),
+    pytest.mark.filterwarnings("ignore::raftfast.Notice"),
+]
+
+RATE = "needless_per_month"
+SPIKES = {"latency_ms": {"lognormal": [3, 1]}}
+DISK = {"writes_per_s": 50, "persist_ms": {"p50": 2, "p99": 15, "max": 3000}}
+
+
+def pauses(for_ms, who="leader"):
+    return {"event": [{"do": "pause", "who": who, "every_ms": "1 day", "for_ms": for_ms}]}
+
+
+def checked(limit=1, **keys):
+    """Return the exit code with --strict, and the result of the threshold."""
+    verdict = raftfast.check("paper", thresholds=f"{RATE}<={limit}", strict=True, trials=9, **keys)
+    return verdict.exit_code, verdict.results[0]
+
+
+@pytest.mark.parametrize(("limit", "code"), [(28, 3), (33, 0)])
+def test_a_long_pause_each_day_causes_thirty_elections_a_month(limit, code):
+    assert checked(limit, pre_vote="on", **pauses(2000))[0] == code
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keys", [DISK, SPIKES, {"loss": 0.01}], ids=["disk", "spikes", "loss"])
+def test_the_rate_agrees_with_a_plain_run(keys):
+    hours = raftfast.run("paper", 30, kind="steady", duration_ms="1h", limit_ms="1h", **keys)
+    plain_per_month = 730 * hours["leader_changes.mean"]
+    code, result = checked(**keys)
+    assert code == 3
+    assert plain_per_month / 2 < result.value < 2 * plain_per_month
+
+
+@pytest.mark.slow
+def test_a_rate_near_its_limit_is_as_precise_as_that_of_a_run():
+    keys = pauses({"uniform": [50, 200]})
+    rate = raftfast.run("paper", 9, stalls="own", **keys).expectation.needless_per_month
+    code, result = checked(rate, **keys)
+    assert (code, result.status, result.value) == (0, "undecided", rate)
+    assert "more trials would not settle it" in result.words
+
+
+@pytest.mark.parametrize(
+    ("keys", "reason"),
+    [
+        ({"under": "slow-disk"}, "faults other than"),
+        (pauses(500, who="follower"), "faults other than"),
+        ({"loss": 1, "kind": "steady", "duration_ms": 100}, "without a leader"),
+        ({"heartbeat_ms": 0.05}, "5,000 heartbeats"),
+        (DISK | {"nodes": 2, "kind": "cold-start", "election_ms": [4000, 8000]}, "spare voter"),
+    ],
+)
+def test_a_scenario_that_cannot_be_measured_is_unchecked(keys, reason):
+    code, result = checked(**keys)
+    assert (code, result.status) == (4, "unchecked")
+    assert reason in result.words
+
+
+@pytest.mark.parametrize(
+    ("elections", "months", "code", "status"),
+    [(0, 0.1, 0, "ok"), (1, 0.1, 4, "undecided"), (3, 0.1, 3, "breached"), (0, 0, 4, "unchecked")],
+)
+def test_the_search_for_spikes_decides_the_status(elections, months, code, status, monkeypatch):
+    run = SpikeRun(elections, months, ("latency spikes",))
+    monkeypatch.setattr(needless, "confirming_run", lambda *_: run)
+    exit_code, result = checked(scale=3, **SPIKES)
+    assert (exit_code, result.status) == (code, status)
+    assert ("caused no election in 3 days" in result.words) == (status == "ok")
+
+
+def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
+    monkeypatch.setattr(needless, "confirming_run", lambda *_: SpikeRun(30, 1.0))
+    code, result = checked(40, scale=3, pre_vote="on", **SPIKES, **pauses(3000))
+    assert (code, result.value) == (3, pytest.approx(60, abs=3))
+
+
+@pytest.mark.parametrize("text", ["<= +1", "<= +5%", ">= 1", "+-1", "<= 5%"])
+def test_only_an_absolute_upper_threshold_is_accepted(text):
+    with pytest.raises(raftfast.InputError, match='like "<= 1"'):
+        raftfast.check("paper", thresholds={RATE: text})
+
+
+def test_history_says_that_it_cannot_track_the_rate():
+    with pytest.raises(raftfast.InputError, match="does not store"):
+        raftfast.history(metrics=RATE)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("timeout", "status"), [(1000, "ok"), (500, "breached")])
+def test_every_format_shows_the_threshold_of_the_guide(timeout, status, capsys, monkeypatch):
+    guide = (Path(__file__).parents[3] / "docs/guides/checks-in-ci.md").read_text("utf-8")
+    example = re.search(r"(?s)```toml\n(\[\[scenario.*?)```", guide)[1]
+    Path("raftfast.toml").write_text(example, "utf-8")
+    raftfast.check(save="b.json").assert_passed()
+    monkeypatch.setenv("GITHUB_STEP_SUMMARY", "summary.md")
+    words = ["check", "--against=b.json", "--allow-changed", f"-pelection-timeout={timeout}"]
+    main([*words, "--format=json"])
+    (entry,) = (entry for entry in json.loads(capsys.readouterr().out) if RATE in entry["name"])
+    main([*words, "--format=csv"])
+    rows = {row["metric"]: row for row in csv.DictReader(capsys.readouterr().out.splitlines())}
+    assert (entry["status"], entry["value"]) == (status, float(rows[RATE]["value"]))
+    main([*words, "--github", "--junit=a.xml", "--plot=a.svg", "--report=a.html"])
+    annotation = "needless elections a month, must be <= 1 a month"
+    assert (annotation in capsys.readouterr().out) == (status == "breached")
+    for name in "summary.md", "a.xml", "a.svg", "a.html":
+        assert RATE in Path(name).read_text("utf-8")
+
+
+def generated_limits(*options):
+    assert main(["init", "--check", "paper", "-o", "raftfast.toml", *options]) == 0
+    tables = tomllib.loads(Path("raftfast.toml").read_text("utf-8"))["scenario"]
+    return [table["thresholds"].get(RATE) for table in tables]
+
+
+def test_init_limits_only_the_scenario_of_the_user():
+    own, *guards = generated_limits()
+    assert (own, any(guards)) == ("<= 1", False)
+
+
+def test_init_allows_twice_the_current_rate():
+    event = '{do="pause",who="leader",every_ms="1 day",for_ms=2000}'
+    own, *_ = generated_limits(f"-pevent=[{event}]", "-ppre_vote=on")
+    assert 60 <= float(own.removeprefix("<=")) <= 66
+
+
+def test_init_writes_no_limit_that_would_be_unchecked(capsys):
+    assert not any(generated_limits('-pevent=[{do="isolate",who=0,at_ms=9}]'))
+    assert f"does not limit {RATE}: the scenario has faults" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_init_writes_no_limit_that_the_search_for_spikes_would_breach(monkeypatch):
+    monkeypatch.setattr(needless, "confirming_run", lambda *_: SpikeRun(30, 0.1))
+    event = '{do="pause",who="leader",every_ms="1 day",for_ms=3000}'
+    own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", "-platency={lognormal=[3,1]}")
+    assert 600 < float(own.removeprefix("<=")) < 1000

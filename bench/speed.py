@@ -25,7 +25,7 @@ from bench.calls import command, program, time_of_model, trials
 from bench.gate import Gate
 from bench.processes import BENCH
 from bench.suite import ETCD, MIXED_SWEEP, full_sizes
-from bench.workloads import Workload
+from bench.workloads import MEASURED, Workload
 from raftfast import engine
 from raftfast._util.wording import amount
 from raftfast.output.plots.style import COLOURS, new_figure, style, write
@@ -42,15 +42,17 @@ IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same,
 EVERY_EVENT = "the same, state machine without lanes"
 VECTOR_PATH = "cold start of 5 servers, vector path"
 FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
+MEASURED_FAILOVER = f"leader crash, {MEASURED}"
 
 SUBJECTS = {
     "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|state|interpreted)"
-    r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points",
+    r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points"
+    f"|{MEASURED_FAILOVER}",
     "vector paths": VECTOR_PATH,
     "strategies": "strategy|split votes",
     "large clusters": "leader crash.* servers",
     "leader crashes": "leader crash",
-    "faults": r"etcd under [\w-]+(, interpreted)?$",
+    "faults": r"etcd under [\w-]+(, interpreted|, measured disk)?$",
     "slow cases": r"\S+ under ",
     "long runs": "ten minutes|hour|year",
     "commands": "",

@@ -14,6 +14,7 @@ from bench.workloads import (
     HOURS,
     LATER_TERMS,
     REALISTIC,
+    SITE_LOSS,
     TEN_MINUTES,
     WORKLOADS,
     YEAR,
@@ -95,6 +96,20 @@ def mixed_sweep(steps: int, size: int) -> Workload:
     return program(calls.SWEEP, {"trials": size, "base": ETCD, "sweep": axes})
 
 
+def stall_sweep(timeouts_ms: str, losses: str) -> Workload:
+    """A sweep with stalls and a measured disk. Timeouts up to about 300 ms are unstable."""
+    library = {
+        "timeouts": {"election_ms": [300, 450], "heartbeat_ms": 50},
+        "protocol": {"pre_vote": "on", "check_quorum": True},
+        "network": {"latency_ms": {"uniform": [5, 10]}},
+        "node": {"persist_ms": {"p50": 2, "p99": 15, "max": 250}},
+        "scenario": {"kind": "leader-crash", "writes_per_s": 200},
+    }
+    axes = f"-p election.ratio=1.5 -L election.low={timeouts_ms} -L loss={losses}"
+    stalls = "--stalls 10/day --stall-ms {p50=40,p99=300,max=900}"
+    return command(f"sweep input.toml -n 2000 {axes} {stalls} --jobs=1", library)
+
+
 MIXED_SWEEP = "`raftfast sweep` of etcd, 2,000 points of 10,000 trials"
 _GRID = sweeps(1000)["grid with latencies"]
 
@@ -114,6 +129,7 @@ DEFAULT: dict[str, Workload] = {
     ),
     "pysyncobj under member-down": trials(1, {"preset": "pysyncobj", "under": "member-down"}, 5),
     "a mixed sweep": mixed_sweep(2, 5000),
+    "a sweep with stalls": stall_sweep("300,1200", "0.001"),
     "statistics of a comparison": Workload("call", 1, prepare=calls.comparison, rounds=3),
     "storing a sweep": Workload("point", 1000, prepare=partial(calls.storing, _GRID)),
     "raftfast sweep": program(calls.SWEEP, _GRID),
@@ -145,6 +161,7 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
             f"{name} under {fault}": trials(n, {"preset": name, "under": fault})
             for name, fault, n in _SLOW_PAIRS
         },
+        "etcd under site-loss, measured disk": trials(2000, SITE_LOSS),
         **_SLOW_KEYS,
         **{f"ten minutes, {name}": trials(4000, x) for name, x in TEN_MINUTES.items()},
         **{name: trials(200, x) for name, x in HOURS.items()},
@@ -160,6 +177,9 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
         "`raftfast sweep`, 10,000 points of 100 trials": program(calls.SWEEP, sampled_sweep(10**4)),
         "`raftfast merge`, two shards of those points": calls.merging(sampled_sweep(10**4)),
         MIXED_SWEEP: mixed_sweep(10, 10_000),
+        "`raftfast sweep --stalls`, 18 points with a measured disk": stall_sweep(
+            "200,300,400,600,800,1200", "0,0.001,0.01"
+        ),
         "first result of 100,000 points": program(
             (*PYTHON, "-c", _FIRST_RESULT), sampled_sweep(10**5)
         ),

@@ -45,6 +45,7 @@ def report(*trends):
         ([trend([200, 50, 200, 300])], "rose by 50 %, mostly at v3"),
         ([trend([300, 210, 200])], "fell by 33 %, mostly at v1"),
         ([trend([200, 250, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
+        ([trend([2, 900])], "rose from 2 ms to 900 ms, with a step at v1."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
         ([trend([200, 300]), trend([50, 20], "messages.mean")], "p50 of lan rose by 50"),
         (

@@ -151,3 +151,12 @@ def test_init_writes_no_limit_that_the_search_for_spikes_would_breach(monkeypatc
     event = '{do="pause",who="leader",every_ms="1 day",for_ms=3000}'
     own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", "-platency={lognormal=[3,1]}")
     assert 600 < float(own.removeprefix("<=")) < 1000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1, 6])
+def test_a_busy_disk_fails_although_a_rough_estimate_sees_no_election(seed):
+    disk = {"writes_per_s": 500, "persist_ms": {"p50": 10, "p99": 200, "max": 1000}}
+    cluster = {"nodes": 3, "election_ms": [1000, 2000], "heartbeat_ms": 100, "seed": seed}
+    verdict = raftfast.check("default", thresholds=f"{RATE}<=1", trials=9, **cluster, **disk)
+    assert verdict.exit_code == 3

@@ -231,7 +231,6 @@ def test_the_messages_show_the_level_of_a_log_without_tags(tmp_path, message, is
 
 
 @pytest.mark.slow
-@pytest.mark.follows("give a longer log")
 def test_a_log_of_pd_without_elections_leads_to_the_preset_of_pd(tmp_path):
     files = write(tmp_path, '[{}] [FATAL] [main.go:2] ["{}"]', [(0, "github.com/tikv/pd")])
     refusal = command("tune", str(files[0]))

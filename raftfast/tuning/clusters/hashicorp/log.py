@@ -184,13 +184,13 @@ class HashicorpLog:
             if time := next(filter(None, map(self._clock.read, dated)), None):
                 self._samples.append(time)
         for line in lines:
-            if b"raft" in line and (host := parse_host(line)):
-                self.hosts.add(host)
             if _MARKS.search(line) and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
             elif _is_local_error(line):
                 self._error_line = line
                 self._add_late_error()
+            elif b"raft" in line:
+                self.hosts.add(parse_host(line))
         for at in sorted(self.process.relevant_offsets(block)):
             self.process.add(block, at)
 
@@ -199,6 +199,8 @@ class HashicorpLog:
         settled = self._clock.settled
         events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
         self._unsettled.clear()
+        self.hosts.update(event.host for event in events)
+        self.hosts.discard("")
         steps_s = [b.at_s - a.at_s for a, b in pairwise(events)]
         if any(steps_s) and max(steps_s) <= 0:
             events.reverse()  # Log collectors export the latest line first.

@@ -118,6 +118,27 @@ def test_a_winner_in_another_time_zone_is_counted_once(tmp_path, address, others
     assert changes(write(tmp_path, NOMAD, follower, winner, *others)) == 1
 
 
+def test_rotated_logs_of_a_follower_are_not_the_logs_of_the_winners(tmp_path):
+    logs = [
+        [(day * DAY_S, LOST.format(old)), (day * DAY_S + 1, FOLLOWS.format(new))]
+        for day, (old, new) in enumerate(["ab", "ba", "ab"])
+    ]
+    assert len(read_cluster(write(tmp_path, NOMAD, *logs)).elections) == 3
+
+
+def test_an_additional_change_next_to_a_known_one_has_no_time(tmp_path):
+    first = [(at_s, FOLLOWS.format(leader)) for at_s, leader in enumerate("ac")]
+    second = [(at_s, FOLLOWS.format(leader)) for at_s, leader in enumerate("abc")]
+    data = read_cluster(write(tmp_path, NOMAD, first, second))
+    assert (len(data.elections), data.undated_changes) == (1, 1)
+
+
+def test_changes_without_a_time_count_against_the_limit(tmp_path):
+    lost = [(day * DAY_S, LOST.format(leader)) for day, leader in enumerate("abab", 1)]
+    lines = [*QUIET, (0, "pipelining replication"), *lost]
+    assert raftfast.tune(write(tmp_path, NOMAD, lines)).reason == "unexplained"
+
+
 def unreachable(files):
     found = findings(read_cluster(files), None)
     return [
@@ -129,6 +150,18 @@ def unreachable(files):
 
 def repeated(message, for_s):
     return [(at_s, message) for at_s in range(0, for_s + 1, 5)]
+
+
+def test_a_later_step_down_does_not_turn_a_silence_into_a_stall(tmp_path):
+    lines = [(0, "failed to contact: server-id=b time=1.4s"), (9, "entering follower state")]
+    assert read_cluster(write(tmp_path, NOMAD, lines)).stalls == ()
+
+
+def test_a_member_that_is_cut_off_gets_one_finding(tmp_path):
+    leader = repeated("failed to heartbeat to: peer=b:1", 300)
+    follower = repeated("entering candidate state", 300)
+    (finding,) = findings(read_cluster(write(tmp_path, NOMAD, leader, follower)), None)
+    assert (finding.kind, finding.members) == ("no leader", ("1.log",))
 
 
 @pytest.mark.parametrize("peers", [("b",), ("b", "c")])

@@ -1,0 +1,64 @@
+"""Rankings for clusters with slow disks, frequent stalls, and parts that a ranking omits."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast._util.units import DAY_MS
+from raftfast.ranking import verification
+from raftfast.ranking.report import LeaderboardReport
+from raftfast.ranking.saved_winner import winner_file
+from tests.conftest import HAS_COMPILED
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years"),
+    pytest.mark.usefixtures("in_tmp_path"),
+]
+
+QUICK = {"fixed_parameters": True, "verify": False, "trials": 100, "nodes": 3}
+DISK = {"persist_ms": {"p50": 5, "p99": 50, "max": 700}, "writes_per_s": 20}
+PAUSES = {"do": "pause", "who": "leader", "every_ms": DAY_MS, "for_ms": 100}
+
+
+def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
+    Path("cloud.toml").write_text('election_ms = "300..600"')
+    board = raftfast.rank("cloud.toml", "uniform", **QUICK, **DISK)
+    assert str(board).startswith("cloud.toml, 3 servers")
+    assert "omits" not in str(board)
+    Path("best.toml").write_text(winner_file(board))
+    saved = raftfast.run("best.toml", 1, stalls="own", duration=1000)
+    assert saved.scenario.node.writes_block == "everything"
+    assert 0.5 < saved.expectation.needless_per_month < 2
+
+
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.parametrize(
+    ("keys", "omission"),
+    [
+        ({"event": [PAUSES]}, "omits the scenario's own stalls"),
+        ({"event": [PAUSES | {"who": 1}]}, "events that are not repeated stalls"),
+        ({"latency_ms": {"lognormal": [2, 0.8]}}, "rare latency spikes"),
+        ({"on": "followed"}, "although stop.on is"),
+    ],
+)
+def test_every_report_states_what_the_ranking_omits(keys, omission):
+    board = raftfast.rank("paper", "uniform", **QUICK, **keys)
+    report = LeaderboardReport(board)
+    _, (csv_row,) = report.csv()
+    captions = " ".join(text.get_text() for text in report.figure().texts)
+    for output in str(board), json.dumps(report.json()), csv_row[-1], captions, winner_file(board):
+        assert " ".join(output.split()).count(omission) == 1
+
+
+@pytest.mark.parametrize(("timer", "allowed", "too_many"), [("keep", 20, 40), ("redraw", 3, 20)])
+def test_the_audit_expects_early_elections_only_with_kept_timeouts(timer, allowed, too_many):
+    options = {"stalls": (1000, (100, 400)), "needless_per_month": 2, "timer": timer}
+    board = raftfast.rank("paper", "uniform", **options, **QUICK)
+    winner = board.scenario()
+    fit = board[0].fits["paper"]
+    assert not verification._are_too_many(allowed, 0.04, winner, fit, 2)
+    assert verification._are_too_many(too_many, 0.04, winner, fit, 2)
+    assert winner.trials == 11  # A hundred trials of six months would have 18 million stalls.

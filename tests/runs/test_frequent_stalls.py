@@ -1,0 +1,71 @@
+"""Frequent stalls do not make a running cluster behave like a newly started one."""
+
+import numpy as np
+import pytest
+
+from raftfast import Scenario
+from raftfast._util.units import MONTH_DAYS
+from raftfast.core import constants as c
+from raftfast.runs.long_run.precision import Precision
+from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
+from raftfast.runs.long_run.stalls import StallRate, scenario_stall_rates, with_stalls
+from raftfast.runs.long_run.trials import LongTrials
+from raftfast.scenarios.strategies.named_strategies import all_strategies
+from tests.conftest import HAS_COMPILED
+
+pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
+
+
+def long_trials(preset, stalls, **keys):
+    stalling = with_stalls(Scenario.of(preset, nodes=3, **keys), stalls)
+    return LongTrials(stalling, scenario_stall_rates(stalling))
+
+
+@pytest.mark.parametrize("has_memory", [True, False])
+@pytest.mark.parametrize(("crashes", "months"), [(0, 48), (0.5, 12), (1, 6), (30, 0.2)])
+def test_the_stages_count_the_stalls_of_each_length_once(has_memory, crashes, months):
+    rate = StallRate("pause", lambda ms: 5000 * max(1 - ms / 1000, 0))
+    schedule = Schedule([ScreenedStall(rate)], 50, 1, Precision(), True, has_memory, crashes)
+    planned, indexes, weights = schedule.faults(crashes, 0)
+    assert schedule.months(crashes) == months
+    assert weights[indexes == 1].sum() == crashes * months
+    assert (np.diff(planned[:, c.EPISODE_AT]) >= 0).all()
+    for length_ms in 0, 500, 960, 999:
+        counted = weights[planned[:, c.EPISODE_LENGTH] > length_ms * 1e6].sum()
+        assert counted == pytest.approx(rate.per_day(length_ms) * MONTH_DAYS * months, rel=0.15)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", all_strategies())
+def test_stalls_that_cause_no_campaign_leave_the_failover_within_its_margins(strategy):
+    # The learning strategies have far shorter timeouts than the range says.
+    longest_ms = {"dynatune": 0.01, "phi-accrual": 20}.get(strategy, 600)
+    stalls = (200, (longest_ms / 2, longest_ms))
+    quiet = long_trials("etcd", (0, 0), strategy=strategy).expectation(1000)
+    stalling = long_trials("etcd", stalls, strategy=strategy).expectation(1000)
+    for metric in "failover_ms", "failover_tail_ms":
+        low_ms, high_ms = stalling.interval(metric)
+        quiet_low_ms, quiet_high_ms = quiet.interval(metric)
+        assert low_ms <= quiet_high_ms and quiet_low_ms <= high_ms
+
+
+@pytest.mark.slow
+def test_kept_timeouts_have_about_the_elections_of_plain_runs():
+    plain_per_month = 1.26  # from 540 months with a crash a month
+    estimate = long_trials("etcd", (200, (100, 1200))).needless_per_month(1000)
+    assert plain_per_month / 1.5 < estimate < 2 * plain_per_month
+
+
+@pytest.mark.slow
+def test_rare_long_stalls_are_found_among_very_many_short_ones():
+    lengths = {"mixture": [[1 - 1e-6, 74], [1e-6, 1000]]}
+    trials = long_trials("paper", (1e5, lengths), latency_ms=0.1)
+    assert trials.has_stages
+    assert trials.needless_per_month(240) == pytest.approx(0.1 * MONTH_DAYS, rel=0.1)
+
+
+@pytest.mark.slow
+def test_stalls_have_time_to_restore_the_preferred_leader_between_crashes():
+    with_all_stalls_ms = 428  # from trials that are neither thinned nor staged
+    found = long_trials("paper", (30, (80, 107)), strategy="priority").expectation()
+    assert found.failover_ms == pytest.approx(with_all_stalls_ms, rel=0.04)

@@ -1,0 +1,53 @@
+"""The stability checks of a sweep whose slow writes come near its timeouts."""
+
+import pytest
+
+import raftfast
+from raftfast.runs.long_run.spikes import SpikeRun
+from raftfast.runs.long_run.stability import Stability
+from raftfast.sweeps.analysis.verification import stability
+from tests.conftest import HAS_COMPILED
+
+BUSY_DISK = {"writes_per_s": 500, "persist_ms": {"p50": 10, "p99": 200, "max": 1000}}
+CLUSTER = {"kind": "leader-crash", "heartbeat_ms": 100, "nodes": 3, "trials": 50, **BUSY_DISK}
+
+
+@pytest.fixture
+def passing_checks(monkeypatch):
+    monkeypatch.setattr(stability, "check_stability", lambda *_, **__: Stability(0.0))
+    monkeypatch.setattr(stability, "confirming_run", lambda *_: SpikeRun(0, 1.0))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not HAS_COMPILED, reason="simulates years")
+def test_a_winner_is_measured_precisely_although_the_other_checks_pass(passing_checks):
+    with raftfast.sweep(vary={"election_ms": ["1000..2000", "1500..3000"]}, **CLUSTER) as result:
+        recommendation = result.recommend()
+    assert recommendation.winner == 1
+    assert 15 < recommendation.unstable[0].stability.needless_per_month < 60
+
+
+@pytest.mark.parametrize("check", ["check_stability", "check_slow_writes", "confirming_run"])
+@pytest.mark.parametrize("rates", [{1: 50, 20: 5}, {1: 5, 20: 50}], ids=["near", "far"])
+def test_a_rejected_row_has_its_worst_condition(check, rates, passing_checks, monkeypatch):
+    def failing(cluster, *_, **__):
+        rate = rates[cluster.network.latency_ms.parameters[0]]
+        return SpikeRun(rate, 1.0) if check == "confirming_run" else Stability(rate)
+
+    monkeypatch.setattr(stability, "check_slow_writes", lambda _: Stability(0.0))
+    monkeypatch.setattr(stability, check, failing)
+    vary = {"election_ms": ["500..1000", "600..1200"], "latency_ms": list(rates)}
+    with raftfast.sweep(vary=vary, **CLUSTER) as result:
+        flaws = result.recommend().unstable.values()
+    assert [flaw.stability.needless_per_month for flaw in flaws] == [50, 50]
+
+
+def test_a_row_keeps_the_kind_of_a_reason_that_does_not_fit(passing_checks, monkeypatch):
+    def check(cluster, **_):
+        return Stability(50.0 if cluster.timeouts.scale == 1 else 0.0)
+
+    monkeypatch.setattr(stability, "check_stability", check)
+    vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1, 25]}
+    with raftfast.sweep("paper", vary=vary, trials=20) as result:
+        lines = str(result.recommend()).splitlines()
+    assert [line.split()[-1] for line in lines if line.startswith("x ")] == ["unstable"]

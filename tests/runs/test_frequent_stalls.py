@@ -41,8 +41,9 @@ def test_stalls_that_cause_no_campaign_leave_the_failover_within_its_margins(str
     # The learning strategies have far shorter timeouts than the range says.
     longest_ms = {"dynatune": 0.01, "phi-accrual": 20}.get(strategy, 600)
     stalls = (200, (longest_ms / 2, longest_ms))
-    quiet = long_trials("etcd", (0, 0), strategy=strategy).expectation(1000)
-    stalling = long_trials("etcd", stalls, strategy=strategy).expectation(1000)
+    size = 100 if strategy == "dynatune" else 4000  # Its many heartbeats are slow to simulate.
+    quiet = long_trials("etcd", (0, 0), strategy=strategy).expectation(size)
+    stalling = long_trials("etcd", stalls, strategy=strategy).expectation(size)
     for metric in "failover_ms", "failover_tail_ms":
         low_ms, high_ms = stalling.interval(metric)
         quiet_low_ms, quiet_high_ms = quiet.interval(metric)

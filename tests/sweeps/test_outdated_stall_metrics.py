@@ -1,0 +1,74 @@
+"""Which stall metrics of releases before 0.16.0 count as outdated, and how they are corrected."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast.sweeps import stall_metrics
+from raftfast.sweeps.storage import meta_table
+
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
+OLD, NEW = 0.5, 0.25
+FREQUENT = (200, (100, 1200))
+RARE = (1, (100, 1200))
+
+
+@pytest.fixture
+def old_sweep(monkeypatch):
+    def write(preset, stalls, **keys):
+        with monkeypatch.context() as earlier:
+            earlier.setattr(meta_table, "_AGED_PREFIX", "unknown ")
+            earlier.setattr(stall_metrics, "file_contents", lambda _: {})
+            earlier.setattr(stall_metrics, "measure_stalls", lambda *_: [OLD] * 12)
+            raftfast.sweep(
+                preset, "old.db", vary={"nodes": [3]}, trials=5, stalls=stalls, **keys
+            ).close()
+
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_: [NEW] * 12)
+    return write
+
+
+def state(result):
+    with result:
+        is_outdated = stall_metrics.has_outdated_points(result._store, result.table)
+        return result["failover_ms"][0], is_outdated
+
+
+def disk(longest_ms):
+    return {"persist_ms": {"p50": 10, "p99": 200, "max": longest_ms}, "writes_per_s": 500}
+
+
+@pytest.mark.parametrize(
+    ("preset", "stalls", "keys", "is_outdated"),
+    [
+        ("etcd", FREQUENT, {}, True),
+        ("etcd", RARE, {}, False),
+        ("etcd", (200, (100, 500)), {}, False),
+        ("etcd", (0, 0), disk(1200), True),
+        ("etcd", (0, 0), disk(500), False),
+        ("etcd", RARE, {"strategy": "rotating-followers"}, True),
+        ("paper", (20, (100, 1200)), {}, False),
+        ("paper", (0, 0), disk(500), True),
+    ],
+)
+def test_resuming_replaces_only_metrics_that_can_be_wrong(
+    old_sweep, preset, stalls, keys, is_outdated
+):
+    old_sweep(preset, stalls, **keys)
+    assert state(raftfast.SweepResult.open("old.db")) == (OLD, is_outdated)
+    shutil.copy("old.db", "new.db")
+    corrected = (NEW if is_outdated else OLD, False)
+    assert state(raftfast.sweep("new.db")) == corrected
+    assert state(raftfast.merge("all.db", ["new.db", "old.db"])) == corrected
+
+
+def test_outdated_metrics_stay_if_their_file_of_stalls_is_gone(old_sweep):
+    lengths = Path("stalls.csv")
+    lengths.write_text("latency_ms\n900\n300\n1500\n")
+    old_sweep("etcd", (200, {"samples": str(lengths)}))
+    lengths.unlink()
+    with pytest.warns(raftfast.Notice, match="outdated stall metrics are kept.*no such file"):
+        assert state(raftfast.sweep("old.db", trials=10)) == (OLD, True)

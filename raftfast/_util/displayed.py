@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from . import extras
+from .arguments import converting_arguments
 from .toml import inline
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ class Displayed:
         """
         return Displayed.viewer().data(self)
 
+    @converting_arguments
     def to_csv(self, path: str | os.PathLike[str] | None = None) -> str | None:
         """Write the table that the command prints with `--format csv`.
 
@@ -83,6 +85,7 @@ class Displayed:
         table: str | None = Displayed.viewer().write_csv(self, path)
         return table
 
+    @converting_arguments
     def plot(
         self, path: str | os.PathLike[str] | None = None, *, ax: Axes | None = None
     ) -> Axes | NDArray[np.object_]:

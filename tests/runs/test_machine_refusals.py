@@ -34,7 +34,7 @@ from tests.support.machines import MS, NOW, candidate, expire, server
         ("server", -1),
         ("server", "0"),
         ("server", True),
-        ("server", 0.0),
+        ("server", 0.5),
         ("nodes", 0),
         ("nodes", 1024),
         ("nodes", None),

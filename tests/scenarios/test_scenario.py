@@ -466,9 +466,8 @@ def test_an_override_without_key_or_value_is_rejected(text: str) -> None:
     assert "must be" in str(caught.value)
 
 
-def test_overrides_cannot_be_one_string() -> None:
-    with pytest.raises(TypeError):
-        Scenario.from_dict({}, overrides="seed=1")
+def test_overrides_can_be_one_string() -> None:
+    assert Scenario.from_dict({}, overrides="seed=7").seed == 7
 
 
 @pytest.mark.slow

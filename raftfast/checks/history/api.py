@@ -73,7 +73,6 @@ def history(
         [2]
     """
     names = [os.fspath(path) for path in paths] or ["baseline.json"]
-    metrics = [metrics] if isinstance(metrics, str) else metrics
     for name in map(single_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")

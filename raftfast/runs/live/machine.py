@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from raftfast._util.arguments import converting_arguments
 from raftfast._util.limits import NODES_MAX, SEED_MAX, ns
 from raftfast.core import constants
 from raftfast.core.config import StrategyConfig, VotingConfig
@@ -148,6 +149,7 @@ class Raft:
         VoteRequest(sender=0, to=1, term=1, log=0)
     """
 
+    @converting_arguments
     def __init__(
         self,
         *,

@@ -5,6 +5,7 @@ import shutil
 import sqlite3
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -182,3 +183,9 @@ def test_a_query_that_keeps_results_in_the_log_is_reported(monkeypatch):
         with pytest.warns(Notice, match="the latest results stay in a.db-wal"):
             start(progress=lambda _: other.execute("SELECT point FROM result")).close()
     assert stored_trials("a.db") == 40
+
+
+def test_the_workers_of_a_sweep_in_another_thread_do_not_use_sqlite(monkeypatch):
+    monkeypatch.setattr("raftfast.sweeps.points.encode", None)
+    with ThreadPoolExecutor(1) as pool, pool.submit(start).result() as result:
+        assert result.status()["done"] == 2

@@ -6,13 +6,14 @@ import ast
 import inspect
 import math
 import os
+import reprlib
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 from numbers import Real
 from typing import Any
 
 from raftfast.errors import InputError
-from .error_messages import Origin, show
+from .error_messages import Origin
 from .plain_data import PLAIN, as_list, plain_data, stands_for_list
 from .units import DAY_MS
 from .wording import joined
@@ -117,7 +118,7 @@ class Parameter:
             raise self._error(value, _description(self._annotation)) from None
 
     def _error(self, value: object, expected: str) -> WrongArgumentError:
-        return WrongArgumentError(f"must be {expected}, not {show(value)}", key=self.name)
+        return WrongArgumentError(f"must be {expected}, not {reprlib.repr(value)}", key=self.name)
 
 
 def _is_array_of_times(value: Any) -> bool:

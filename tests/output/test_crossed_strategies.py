@@ -22,6 +22,7 @@ WINNER = re.compile(r"best|fastest|shortest|sooner|ominated|\*\d")
 TWO = "--strategy uniform,exponential-backoff"
 FILES = {
     "own.toml": 'preset = "paper"\n[timeouts]\nformula = "low_ms + k*u"\nparameters = { k = 50 }',
+    "mine.py": "def late(draw):\n    return 200 + 100 * draw.u",
     "three.toml": "[cluster]\nnodes = 3",
     "seven.toml": "[cluster]\nnodes = 7",
 }
@@ -41,7 +42,6 @@ def printed(tmp_path):
 
 
 @pytest.mark.sampled
-@pytest.mark.follows("vary the same keys with")
 @pytest.mark.parametrize(
     "sides",
     [
@@ -54,6 +54,7 @@ def printed(tmp_path):
         "paper -L nodes=3,5 -L strategy=uniform,rotating-followers",
         "paper -L nodes=3,5 -L 'formula=150+u*50,150+u*200'",
         "paper uniform 'mine=max(low_ms, 200) + k*u' -p k=70 -L latency=1,9",
+        "paper uniform mine.py:late -L latency=1,9",
         f"own.toml {TWO} -L latency=1,9",
         f"paper -p 'formula=150+u*50' {TWO} -L latency=1,9",
     ],
@@ -96,7 +97,6 @@ def test_other_comparisons_keep_their_verdicts(sides, printed):
 def test_no_plot_marks_a_winner(stalls):
     vary = {"strategy": ["uniform", "half=low_ms*(1+u)/2"], "latency": [1, 5, 9]}
     compared = raftfast.compare("paper", vary=vary, stalls=stalls, trials=200)
-    assert "raftfast.sweep" in str(compared)
     figure = ComparisonReport(compared).figure()
     assert_fits(figure)
     texts = [text.get_text() for text in figure.texts] + [figure.axes[0].get_title("left")]
@@ -113,3 +113,14 @@ def test_the_trade_off_plot_does_not_magnify_equal_rates():
     assert high / low == pytest.approx(4)
     bars = {tuple(bar.get_segments()[0][:, 0]) for bar in axes.collections}
     assert bars == {price.expectation.interval("needless_per_month") for price in compared.prices}
+
+
+@pytest.mark.follows("vary the same keys with")
+@pytest.mark.parametrize("names", [(), ("a", "b", "c", "d")])
+def test_a_comparison_in_python_refers_to_the_function(names):
+    vary = {"strategy": ["uniform", "exponential-backoff"], "latency": [1, 9]}
+    text = str(raftfast.compare("paper", vary=vary, names=names, trials=40))
+    assert "`raftfast.sweep`" in text
+    assert not WINNER.search(text)
+    with raftfast.sweep("paper", vary=vary, trials=40) as result:
+        assert "Use strategy = " in str(result.recommend())

@@ -208,3 +208,19 @@ def test_the_assertions_hold_in_random_long_runs(both):
         assert found.tolist() == expected.tolist(), scenario.to_short_toml()
         tried += 1
     assert tried >= len(seeds(24)) // 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["etcd", "consul"])
+def test_passing_slow_writes_changes_no_long_run(name, monkeypatch):
+    disk = {"p50": 5, "p99": 50, "max": 700}
+    scenario = Scenario.of(name, persist_ms=disk, writes_per_s=20, latency={"p50": 2, "p99": 20})
+    skipping = Player(scenario, keeps_writes=True)
+    monkeypatch.setenv("RAFTFAST_EVERY_EVENT", "1")
+    simulating = Player(scenario, keeps_writes=True)
+    for seed in seeds(20):
+        planned = random_episodes(random.Random(seed), skipping, scenario)
+        found, _ = skipping.play(seed, 0, planned)
+        expected, _ = simulating.play(seed, 0, planned)
+        assert found.tolist() == expected.tolist()
+    assert skipping.events < simulating.events

@@ -18,7 +18,9 @@ from raftfast.statistics.metric import Metric
 from raftfast.statistics.steps import fits_a_drift
 from .measured_steps import find_outliers, metric_steps, shared_steps
 from .result import HistoryPoint, HistoryStep, Trend
-from .trend_points import build_points, implied_variances, proven_steps
+from .trend_points import build_points, differ_by, implied_variances, proven_steps
+
+_JUMP_SCORE = 3.0  # A step within a drift must exceed this many standard errors.
 
 
 class _SharedChanges(NamedTuple):
@@ -94,9 +96,23 @@ def _metric_trend(
     steps = proven_steps(_steps(kept, step_versions), kept, bounds)
     trend = Trend(name, metric, values, total, steps, False, bounds, outliers=outliers)
     if is_drift and trend.has_changed:
-        # Drop the steps, because their positions within a drift are arbitrary.
-        return replace(trend, steps=[], is_drift=True)
+        # Drop the other steps, because their positions within a drift are arbitrary.
+        jumps = _main_jumps(trend, kept)
+        return replace(trend, steps=jumps, is_drift=not jumps)
     return trend
+
+
+def _main_jumps(trend: Trend, points: Sequence[HistoryPoint]) -> list[HistoryStep]:
+    """Return the one clear change between two runs that explains most of a drift, if any."""
+    if len(points) <= 3:  # One of two changes is always the larger half.
+        return []
+    jumps = [
+        HistoryStep(after.version, before.value, after.value)
+        for before, after in pairwise(points)
+        if differ_by(before, after, _JUMP_SCORE)
+    ]
+    main_step = replace(trend, steps=proven_steps(jumps, points, trend.bounds)).main_step
+    return [main_step] if main_step else []
 
 
 def _distinct(runs: Mapping[int, Elections]) -> dict[int, Elections]:

@@ -58,3 +58,9 @@ def implied_variances(points: Sequence[HistoryPoint]) -> Floats:
         half_widths.append(max(distances, default=math.nan))
     unknown = 1e3 * max(abs(point.value) for point in points)
     return (np.nan_to_num(half_widths, nan=unknown) / Z) ** 2
+
+
+def differ_by(before: HistoryPoint, after: HistoryPoint, score: float) -> bool:
+    """Return whether two values differ by more than `score` standard errors."""
+    standard_error = math.sqrt(implied_variances([before, after]).sum())
+    return abs(after.value - before.value) > score * standard_error

@@ -116,3 +116,11 @@ def test_history_reports_no_improvement_of_a_metric_that_the_check_finds_breache
                 assert not trend.has_changed or trend.total.difference > 0, edit
                 assert all(step.after > step.before for step in trend.steps), edit
     assert compared
+
+
+def test_a_jump_within_a_drift_of_measured_times_is_named():
+    levels_ms = [500, 540, 580, 760, 800]
+    paths = [f"{level_ms}.json" for level_ms in levels_ms]
+    for path, level_ms in zip(paths, levels_ms, strict=True):
+        raftfast.check(measured=[level_ms * (1 + i / 24) for i in range(12)], save=path)
+    assert "at 760.json" in headline(raftfast.history(*paths))

@@ -4,7 +4,7 @@ import pytest
 
 import raftfast
 from raftfast.runs.long_run.spikes import SpikeRun
-from raftfast.runs.long_run.stability import Stability
+from raftfast.runs.long_run.stability import Stability, check_slow_writes
 from raftfast.sweeps.analysis.verification import stability
 from tests.conftest import HAS_COMPILED
 
@@ -25,6 +25,14 @@ def test_a_winner_is_measured_precisely_although_the_other_checks_pass(passing_c
         recommendation = result.recommend()
     assert recommendation.winner == 1
     assert 15 < recommendation.unstable[0].stability.needless_per_month < 60
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not HAS_COMPILED, reason="simulates years")
+@pytest.mark.parametrize("seed", [2, 5])
+def test_a_rough_sample_without_elections_does_not_clear_a_busy_disk(seed):
+    cluster = raftfast.Scenario.of(None, election_ms="1000..2000", seed=seed, **CLUSTER)
+    assert not check_slow_writes(cluster).is_stable
 
 
 @pytest.mark.parametrize("check", ["check_stability", "check_slow_writes", "confirming_run"])

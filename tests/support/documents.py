@@ -10,6 +10,7 @@ import re
 import shlex
 import subprocess
 import sys
+from difflib import get_close_matches
 from itertools import chain
 from pathlib import Path
 
@@ -104,7 +105,9 @@ def _output_of_command(line: str) -> str:
 def shown(output: str, before: str) -> str:
     """Return the output, abridged like `before`. Lines that differ only in timings are kept."""
     parts, old = output.rstrip().split("\n\n"), before.rstrip().split("\n\n")
-    if "..." in old:
+    if old.count("...") > 1:  # Excerpts from the middle are recognised by their contents.
+        parts = [get_close_matches(part, [*parts, "..."], 1, cutoff=0)[0] for part in old]
+    elif "..." in old:
         head, tail = old.index("..."), len(old) - old.index("...") - 1
         parts = [*parts[:head], "...", *parts[len(parts) - tail :]]
     same = {VARIES.sub("#", line): line for line in before.splitlines()}

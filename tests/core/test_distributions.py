@@ -7,10 +7,12 @@ import pytest
 from hypothesis import given, strategies as st
 from scipy import special, stats
 
-from raftfast import engine as engines
+from raftfast import Scenario, engine as engines
 from raftfast.core import constants
 from raftfast.core.primitives.functions import random_key
 from raftfast.runs.distribution_table import DistributionTable
+from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
+from raftfast.scenarios.schema import DISTRIBUTIONS as TIME_KEYS
 from raftfast.scenarios.values.distributions import Distribution
 
 SAMPLES = 20_000
@@ -55,6 +57,14 @@ DISTRIBUTIONS = {
             components=(Distribution("uniform", (0.0, 1.0)), Distribution("exponential", (9.0,))),
         ),
         lambda x: 0.3 * stats.uniform(0, 1).cdf(x) + 0.7 * stats.expon(scale=9).cdf(x),
+    ),
+    "mixture with a negative mean": (
+        Distribution(
+            "mixture",
+            (0.5, 0.5),
+            components=(Distribution("normal", (-3.0, 3.0)), Distribution("uniform", (0.0, 1.0))),
+        ),
+        lambda x: (stats.truncnorm(1, np.inf, loc=-3, scale=3).cdf(x) + stats.uniform.cdf(x)) / 2,
     ),
     "mixture of mixtures": (
         Distribution(
@@ -145,3 +155,15 @@ def test_a_mixture_can_have_zeros() -> None:
 
 def _mixed(often: Distribution, rarely: Distribution) -> Distribution:
     return Distribution("mixture", (0.75, 0.25), components=(often, rarely))
+
+
+@pytest.mark.parametrize("key", sorted(TIME_KEYS))
+def test_only_earlier_mixtures_with_a_negative_mean_are_corrected(key):
+    def is_corrected(value, version):
+        return any(behaviour_corrections(Scenario.of("paper", **{key: value}), version))
+
+    negative = {"normal": [-3, 3]}
+    assert is_corrected({"mixture": [[1, negative]]}, "0.15.0")
+    assert not is_corrected({"mixture": [[1, negative]]}, "0.16.0")
+    assert not is_corrected({"mixture": [[1, {"normal": [3, 3]}]]}, "0.15.0")
+    assert not is_corrected(negative, "0.15.0")

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec.structs import astuple
+
 from raftfast.scenarios.preset import is_before
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.strategies.named_strategies import underlying_strategy
 from raftfast.scenarios.systems.round_trips import round_trip_ms
+from raftfast.scenarios.values.distributions import Distribution
 from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
 
 _OUTAGE_METRICS = (
@@ -26,7 +29,7 @@ _SHARED_PRE_CAMPAIGNS = 11
 """Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
 _EARLIER_LANE_SERVERS = 31
 
-LATEST = "0.15.0"
+LATEST = "0.16.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -36,6 +39,8 @@ def behaviour_corrections(
     """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
     counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
+    if is_before(version, "0.16.0") and _dropped_a_normal(simulated):
+        yield "a normal distribution with a negative mean, which is no longer left out"
     if (
         is_before(version, "0.15.0")
         and _pauses_ticks(simulated)
@@ -50,10 +55,8 @@ def behaviour_corrections(
         yield "the counts of pre-campaigns and messages, which no longer depend on other trials"
     if is_before(version, "0.12.0") and _may_return_during_catch_up(simulated):
         yield "the catch-up wait, which now ends when the old leader can respond"
-    if is_before(version, "0.11.0") and has_end_at_an_event(simulated):
-        yield "the end of a for_ms, which now precedes the events of the same moment"
-    if is_before(version, "0.11.0") and has_meeting_disk_stalls(simulated):
-        yield "disk stalls, of which one no longer shortens another"
+    if is_before(version, "0.11.0"):
+        yield from _corrections_of_0_11(simulated)
     if is_before(version, "0.10.0"):
         yield from _corrections_of_0_10(simulated)
     if is_before(version, "0.8.0") and _may_check_before_response(simulated):
@@ -93,6 +96,13 @@ def _corrections_of_0_13(simulated: Simulated) -> Iterator[str]:
         yield "the end of a leadership transfer, which no longer affects a later leadership"
 
 
+def _corrections_of_0_11(simulated: Scenario) -> Iterator[str]:
+    if has_end_at_an_event(simulated):
+        yield "the end of a for_ms, which now precedes the events of the same moment"
+    if has_meeting_disk_stalls(simulated):
+        yield "disk stalls, of which one no longer shortens another"
+
+
 def _corrections_of_0_10(simulated: Scenario) -> Iterator[str]:
     if has_interfering_events(simulated):
         yield "the end of an event, which now undoes only that event"
@@ -116,6 +126,25 @@ def _corrections_of_0_5(simulated: Scenario, metric: str) -> Iterator[str]:
     can_fail = has_faults or outlasts_election or simulated.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _dropped_a_normal(simulated: Simulated) -> bool:
+    """Whether a normal with a negative mean is part of a mixture, or causes slow writes."""
+    node = simulated.node
+    if simulated.scenario.writes_per_s and node.persist_ms and _has_negative_mean(node.persist_ms):
+        return True
+    times = [simulated.network.latency_ms, simulated.protocol.recheck_ms]
+    times += [node.process_ms, node.persist_ms]
+    times += astuple(node.persist) if node.persist else ()
+    times += [link.latency_ms for link in simulated.network.link]
+    times += [event.for_ms for event in simulated.scenario.event]
+    return any(time and time.components and _has_negative_mean(time) for time in times)
+
+
+def _has_negative_mean(distribution: Distribution) -> bool:
+    if distribution.kind == "normal":
+        return distribution.parameters[0] < 0
+    return any(map(_has_negative_mean, distribution.components))
 
 
 def _may_reuse_a_formula_bound(simulated: Simulated) -> bool:

@@ -107,19 +107,24 @@ class Samples(NamedTuple):
             warnings.warn(f"{problem}; give each configuration its own file", Notice, 2)
 
 
-def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
+def read_samples(
+    path: object, at: Origin, folder: PurePath, wanted: Wanted
+) -> tuple[tuple[float, ...], float | None]:
     """Read a file's times in ms, as `samples_in` does, and report what was read.
 
     For fio output, the result is a synthetic sample that matches the percentiles of the disk syncs.
+    The second value is the probability of the last time, if that differs from the others.
     """
     file = locate(path, at, folder)
     if fio.is_fio(read_beginning(file.name)):
         with at.blamed():
-            return fio.as_samples(fio.sync_percentiles("\n".join(load(file).lines), file.name))
+            text = "\n".join(load(file).lines)
+            percentiles = fio.sync_percentiles(text, file.name)
+        return fio.as_samples(percentiles), fio.maximum_fraction(text, percentiles)
     samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)
     samples.check_titles(range(len(samples.rows)))
     announce(samples.reading)
-    return tuple(samples.times_ms)
+    return tuple(samples.times_ms), None
 
 
 def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:

@@ -2,8 +2,9 @@
 
 import pytest
 
-from raftfast import InputError
+from raftfast import InputError, Scenario
 from raftfast.readers.fio import as_samples, sync_percentiles
+from raftfast.scenarios.values.distributions import fraction_above
 
 TEXT = "sync percentiles (usec):\n | 50.00th=[ 4000], 99.00th=[35000]\n"
 JSON = '{"sync": {"lat_ns": {"percentile": {"50.000000": 4000000, "99.000000": 35000000}}}}'
@@ -45,6 +46,22 @@ def test_only_the_slowest_sample_takes_the_maximum(text):
     assert as_samples(sync_percentiles(text, "fio"))[-2:] == pytest.approx([35, 6104])
 
 
-def test_a_maximum_below_the_rounded_percentiles_changes_nothing():
-    text = "sync (usec): min=420, max=34900, avg=5\n" + TEXT
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,4000000,0,2000000",
+        f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,2000000,0,0",
+        JSON.replace('"percentile"', '"max": 1800000000, "N": 2000000, "percentile"'),
+    ],
+)
+def test_the_maximum_is_as_rare_as_in_a_long_benchmark(text, tmp_path):
+    path = tmp_path / "fio.txt"
+    path.write_text(f"fio-3.28\n{text}")
+    disk = Scenario.of("etcd", persist_ms={"samples": path}).node.persist_ms
+    assert fraction_above(disk, 1799) == pytest.approx(1 / 2_000_000)
+
+
+@pytest.mark.parametrize("max_us", [34900, 35200])
+def test_a_maximum_within_the_rounding_of_percentiles_changes_nothing(max_us):
+    text = f"sync (usec): min=420, max={max_us}, avg=5\n" + TEXT
     assert sync_percentiles(text, "fio") == sync_percentiles(TEXT, "fio")

@@ -24,6 +24,8 @@ def plain_data(value: Any, unit_ms: float | None = None, depth: int = 0) -> Any:
     """
     if type(value) in PLAIN or depth > _DEPTH_MAX or _is_opaque(value):
         return value
+    if dtype_kind(value) == "O" and not value.shape:
+        value = value.item()
     if is_duration(value):
         return duration_ms(value) / unit_ms if unit_ms else f"{duration_ms(value)}ms"
     if isinstance(value, Mapping):

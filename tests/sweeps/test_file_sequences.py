@@ -189,3 +189,16 @@ def test_the_workers_of_a_sweep_in_another_thread_do_not_use_sqlite(monkeypatch)
     monkeypatch.setattr("raftfast.sweeps.points.encode", None)
     with ThreadPoolExecutor(1) as pool, pool.submit(start).result() as result:
         assert result.status()["done"] == 2
+
+
+@pytest.mark.posix("renaming an open file")
+def test_a_moved_file_is_still_read_unless_it_has_a_log():
+    with start() as result:
+        Path("a.db").rename("b.db")
+        assert len(list(result.rows())) == 2
+    with closing(sqlite3.connect("b.db")) as other:
+        other.execute("PRAGMA journal_mode = WAL")
+    with SweepResult.open("b.db") as result:
+        Path("b.db").rename("c.db")
+        with pytest.raises(raftfast.InputError, match="was moved"):
+            list(result.rows())

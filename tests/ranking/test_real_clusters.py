@@ -28,6 +28,8 @@ def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
     board = raftfast.rank("cloud.toml", "uniform", **QUICK, **DISK)
     assert str(board).startswith("cloud.toml, 3 servers")
     assert "omits" not in str(board)
+    assert "slow disk writes cause" in " ".join(str(board).split())
+    assert "your max of 700 ms" in " ".join(str(board).split())
     Path("best.toml").write_text(winner_file(board))
     saved = raftfast.run("best.toml", 1, stalls="own", duration=1000)
     assert saved.scenario.node.writes_block == "everything"

@@ -27,6 +27,7 @@ def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
     Path("cloud.toml").write_text('election_ms = "300..600"')
     board = raftfast.rank("cloud.toml", "uniform", **QUICK, **DISK)
     assert str(board).startswith("cloud.toml, 3 servers")
+    assert list(board["uniform"].fits) == ["default"]  # Programs rely on this key.
     assert "omits" not in str(board)
     assert "slow disk writes cause" in " ".join(str(board).split())
     assert "your max of 700 ms" in " ".join(str(board).split())

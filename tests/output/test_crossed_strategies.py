@@ -124,3 +124,13 @@ def test_a_comparison_in_python_refers_to_the_function(names):
     assert not WINNER.search(text)
     with raftfast.sweep("paper", vary=vary, trials=40) as result:
         assert "Use strategy = " in str(result.recommend())
+
+
+def test_named_sides_keep_their_verdict_and_their_descriptions():
+    def report(**vary):
+        return str(raftfast.compare(vary=vary, names="AB", trials=60))
+
+    assert "With B instead of A" in report(nodes=[3], strategy=["uniform", "slots"])
+    sizes = report(nodes=[3, 5], strategy=["uniform"])
+    assert "A: 3 servers" in sizes
+    assert "No winner" not in sizes

@@ -70,6 +70,16 @@ class Variant(Generic[AnySource]):
     varied: tuple[str, ...] = ()
 
 
+def differing_keys(variants: Sequence[Variant[Any]]) -> tuple[str, ...]:
+    """Return the varied keys that have more than one value."""
+    labels = [variant.label for variant in variants if isinstance(variant.label, KeyLabel)]
+    return tuple(
+        key
+        for key in variants[0].varied
+        if len({label.values.get(short_name(key)) for label in labels}) > 1
+    )
+
+
 def build_sides(
     items: Sequence[Any], common: AnySource, axes: Sequence[Axis], strategies: Sequence[Any] = ()
 ) -> list[Variant[AnySource]]:

@@ -35,7 +35,7 @@ DOCUMENT = BENCH.parent / "docs/background/performance.md"
 RESULTS = BENCH / "RESULTS.md"
 README = BENCH.parent / "README.md"
 PLOT = DOCUMENT.parents[1] / "images" / "speed.svg"
-HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
+HEADLINE = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
@@ -134,22 +134,28 @@ def save_tables(workloads: Mapping[str, Workload], gate: Gate, rounds: int) -> N
 
 
 def headline(seconds: Mapping[str, float]) -> str:
-    """The README's rows on speed."""
+    """The README's table of speeds, and its ratios to other simulators."""
     first = next(iter(seconds.values()))
-    return (
-        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million five-server cold "
-        f"starts or {rounded(1e-6 / seconds['leader crash, etcd-3.5'])} million etcd failovers "
-        "per second |\n"
-        f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 etcd "
-        "configurations, 10,000 crashes each |\n"
-        f"| Speed against other simulators | {rounded(seconds[IN_C] / first)} times as fast as "
-        f"a scalar event loop in C; {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy |\n"
-        "| Speed of the state machine, without vector shortcuts | "
-        f"{rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as slow as that C program |\n"
-        "| Speed without a C compiler | Same trials, "
-        f"{rounded(seconds[INTERPRETED] / first)} times slower "
-        f"({rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times for etcd under a fault) |\n"
-    )
+    trials_s = {
+        "Cold start": first,
+        "The same, without vectorisation": seconds[EVERY_EVENT],
+        "The same, without a compiler": seconds[INTERPRETED],
+        "etcd, leader crash": seconds["leader crash, etcd-3.5"],
+        "The same, with a measured disk and network": seconds[MEASURED_FAILOVER],
+        "etcd, partition and recovery": seconds["etcd under partition-heal"],
+    }
+    lines = [f"| five servers, one core of {_processor()} | trials a second |", "|---|--:|"]
+    lines += [f"| {name} | {amount(1 / trial_s)} |" for name, trial_s in trials_s.items()]
+    lines += [
+        "",
+        f"A cold start is {rounded(seconds[IN_C] / first)} times as fast as in a scalar C program, "
+        f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as in SimPy.",
+        f"Without vectorisation, it takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as "
+        "long as in C.",
+        "A sweep of 2,000 etcd configurations, with 10,000 crashes each, takes "
+        f"{rounded(seconds[MIXED_SWEEP])} s.",
+    ]
+    return "\n".join(lines) + "\n"
 
 
 @style()

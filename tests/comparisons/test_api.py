@@ -254,7 +254,7 @@ def mean_row(first, second, looks):
         ([PAPER, LATER], {"names": ["a"]}, r"^names: needs 2 names, one for each side, not 1"),
         ([PAPER, LATER], {"reference": "papr"}, r"^reference: papr: .*did you mean paper\?"),
         ([PAPER, LATER], {"band": -0.1}, r"^band: -0.1: must be"),
-        ([PAPER, LATER], {"band": float("nan")}, r"^band: nan: must be"),
+        ([PAPER, LATER], {"band": float("nan")}, r"^band: must be a number, not nan"),
         ([PAPER, LATER], {"correction": "bonferroni"}, r"^correction: .*one of holm, bh, none"),
         ([PAPER, LATER], {"until": "bored"}, r"^until: bored: must be decided"),
         ([PAPER, LATER], {"metrics": ["electon.p99"]}, r"^metrics: .*did you mean election_ms"),

@@ -59,3 +59,26 @@ def test_a_row_keeps_the_kind_of_a_reason_that_does_not_fit(passing_checks, monk
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         lines = str(result.recommend()).splitlines()
     assert [line.split()[-1] for line in lines if line.startswith("x ")] == ["unstable"]
+
+
+def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_checks, monkeypatch):
+    repeated = []
+
+    def check(cluster, may_stop_early):
+        if not may_stop_early:
+            repeated.append(cluster.timeouts.scale)
+        return Stability(100 + 1000 * cluster.network.loss, is_rough=may_stop_early)
+
+    monkeypatch.setattr(stability, "check_stability", check)
+    monkeypatch.setattr(stability, "_REPEATED_MAX", 2)
+    vary = {"scale": [1, 2], "nodes": [3, 5], "latency_ms": [1, 9], "loss": [0, 0.1]}
+    with raftfast.sweep("paper", vary=vary, trials=20) as result:
+        flaws = result.recommend().unstable.values()
+    assert len(repeated) == 2
+    assert Stability(200) in [flaw.stability for flaw in flaws]
+
+
+def test_a_row_that_misses_a_constraint_says_so_in_a_narrow_table(rough_rates):
+    vary = {"scale": [1, 3], "nodes": [3, 5], "latency_ms": [1, 25]}
+    with raftfast.sweep("paper", vary=vary, stalls=(1, 300), trials=20) as result:
+        assert "misses a limit" in str(result.recommend())

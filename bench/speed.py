@@ -169,7 +169,9 @@ def draw(rates: Mapping[str, float]) -> None:
     )
     axes.bar_label(bars, [*map(amount, rates.values())], padding=3)
     axes.set_xlim(1, 20 * max(rates.values()))
-    axes.set_xlabel("logarithmic scale; orange: other ways to simulate the first election")
+    axes.set_xlabel(
+        "logarithmic scale; orange: other ways to simulate the first election", loc="right"
+    )
     axes.tick_params(axis="x", which="both", length=0, labelbottom=False)
     axes.grid(visible=False)
     write(figure, PLOT)

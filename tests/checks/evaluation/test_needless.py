@@ -160,3 +160,13 @@ def test_a_busy_disk_fails_although_a_rough_estimate_sees_no_election(seed):
     cluster = {"nodes": 3, "election_ms": [1000, 2000], "heartbeat_ms": 100, "seed": seed}
     verdict = raftfast.check("default", thresholds=f"{RATE}<=1", trials=9, **cluster, **disk)
     assert verdict.exit_code == 3
+
+
+def test_a_file_of_stalls_is_found_from_another_folder(tmp_path):
+    folder = tmp_path / "cluster"
+    folder.mkdir()
+    (folder / "long.csv").write_text("latency_ms\n900\n300\n2500\n")
+    pauses = "{do='pause', who='leader', every_ms=8e7, for_ms={samples='long.csv'}}"
+    (folder / "etcd.toml").write_text(f"preset = 'etcd'\nscenario.event = [{pauses}]")
+    verdict = raftfast.check(folder / "etcd.toml", trials=50, thresholds="needless_per_month<=1")
+    assert verdict.exit_code == 3

@@ -191,14 +191,36 @@ def test_the_workers_of_a_sweep_in_another_thread_do_not_use_sqlite(monkeypatch)
         assert result.status()["done"] == 2
 
 
-@pytest.mark.posix("renaming an open file")
-def test_a_moved_file_is_still_read_unless_it_has_a_log():
-    with start() as result:
-        Path("a.db").rename("b.db")
-        assert len(list(result.rows())) == 2
-    with closing(sqlite3.connect("b.db")) as other:
-        other.execute("PRAGMA journal_mode = WAL")
-    with SweepResult.open("b.db") as result:
-        Path("b.db").rename("c.db")
-        with pytest.raises(raftfast.InputError, match="was moved"):
-            list(result.rows())
+@pytest.mark.posix("moving an open file")
+@pytest.mark.parametrize("step", ["rename", "delete", "replace"])
+@pytest.mark.parametrize("is_browsed", [False, True])
+def test_a_complete_file_is_still_read_after_it_was_moved(step, is_browsed):
+    with closing(sqlite3.connect("a.db")) as browser:
+
+        def browse(_):
+            if is_browsed:  # An idle connection keeps the file in write-ahead mode.
+                browser.execute("SELECT point FROM result").fetchall()
+
+        returned = start(progress=browse)
+    with returned, SweepResult.open("a.db") as opened:
+        if step == "rename":
+            Path("a.db").rename("b.db")
+        else:
+            Path("a.db").unlink()
+        if step == "replace":
+            raftfast.sweep(None, "a.db", vary={"nodes": [7]}, trials=5).close()
+        for result in returned, opened:
+            assert [row["trials"] for row in result.rows()] == [20, 20]
+
+
+@pytest.mark.posix("moving an open file")
+def test_a_file_that_is_moved_without_the_results_in_its_log_is_not_read():
+    start().close()
+    with closing(sqlite3.connect("a.db", isolation_level=None)) as writer:
+        writer.execute("PRAGMA journal_mode = WAL")
+        writer.execute("REPLACE INTO meta SELECT * FROM meta")
+        with SweepResult.open("a.db") as result:
+            for name in "a.db", "a.db-wal", "a.db-shm":
+                Path(name).unlink()
+            with pytest.raises(raftfast.InputError, match="was moved"):
+                list(result.rows())

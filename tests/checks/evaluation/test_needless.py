@@ -73,6 +73,13 @@ def test_a_scenario_that_cannot_be_measured_is_unchecked(keys, reason):
     assert reason in result.words
 
 
+def test_a_missing_baseline_is_not_blamed_for_an_unchecked_limit():
+    verdict = raftfast.check("paper", under="slow-disk", thresholds=f"{RATE}<=1", trials=9)
+    report = " ".join(str(verdict).split())
+    assert "1 threshold could not be checked" in report
+    assert "(there is no baseline)" not in report
+
+
 @pytest.mark.parametrize(
     ("elections", "months", "code", "status"),
     [(0, 0.1, 0, "ok"), (1, 0.1, 4, "undecided"), (3, 0.1, 3, "breached"), (0, 0, 4, "unchecked")],
@@ -138,6 +145,13 @@ def test_init_allows_twice_the_current_rate():
     event = '{do="pause",who="leader",every_ms="1 day",for_ms=2000}'
     own, *_ = generated_limits(f"-pevent=[{event}]", "-ppre_vote=on")
     assert 60 <= float(own.removeprefix("<=")) <= 66
+
+
+@pytest.mark.slow
+def test_init_needs_no_precise_rate_for_a_limit_with_room(monkeypatch):
+    monkeypatch.delattr(needless, "EXACT")
+    assert main(["init", "--check", "etcd-3.5", "-ploss=0.3"]) == 0
+    assert RATE in Path("raftfast.toml").read_text("utf-8")
 
 
 def test_init_writes_no_limit_that_would_be_unchecked(capsys):

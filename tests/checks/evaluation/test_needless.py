@@ -5,11 +5,14 @@ import json
 import re
 import tomllib
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
 import raftfast
 from raftfast.checks.evaluation import needless
+from raftfast.checks.templates import timeout_gate
 from raftfast.cli import main
 from raftfast.runs.long_run.spikes import SpikeRun
 
@@ -152,6 +155,36 @@ def test_init_needs_no_precise_rate_for_a_limit_with_room(monkeypatch):
     monkeypatch.delattr(needless, "EXACT")
     assert main(["init", "--check", "etcd-3.5", "-ploss=0.3"]) == 0
     assert RATE in Path("raftfast.toml").read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    ("options", "has_limit"),
+    [
+        ([], True),
+        (["-platency={lognormal=[3,1]}"], False),
+        (["-pwrites_per_s=200", "-ppersist_ms={p50=2,p99=100}"], False),
+    ],
+)
+def test_the_interpreted_backend_gets_no_limit_that_takes_minutes(options, has_limit, monkeypatch):
+    interpreted = SimpleNamespace(name=lambda: "python", PYTHON="python")
+    monkeypatch.setattr(timeout_gate, "engine", interpreted)
+    assert any(generated_limits(*options)) == has_limit
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("disk", "limit", "sizes"),
+    [
+        ({"p50": 2, "p99": 100}, 1e5, [240]),
+        ({"p50": 10, "p99": 200, "max": 1000}, 1, [240, 2000]),
+        ({"p50": 10, "p99": 200, "max": 1000}, 0.1, [240, 2000, 4000]),
+    ],
+)
+def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, sizes):
+    cluster = raftfast.Scenario.of("etcd", nodes=3, writes_per_s=200, persist_ms=disk)
+    with mock.patch.object(needless, "_measured", wraps=needless._measured) as measured:
+        needless.NeedlessRates(cluster).for_limit(limit)
+    assert [call.args[1] for call in measured.call_args_list] == sizes
 
 
 def test_init_writes_no_limit_that_would_be_unchecked(capsys):

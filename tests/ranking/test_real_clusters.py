@@ -37,6 +37,14 @@ def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
     assert 0.5 < saved.expectation.needless_per_month < 2
 
 
+@pytest.mark.parametrize(("write_ms", "is_ranked"), [(60_000, True), (200_000, False)])
+def test_writes_that_outlast_the_largest_timeouts_end_the_fit(write_ms, is_ranked):
+    disk = {"mixture": [[1 - 1e-6, 1], [1e-6, write_ms]]}
+    board = raftfast.rank("paper", "uniform", **QUICK, persist_ms=disk, writes_per_s=1)
+    problem = board["uniform"].problem
+    assert problem is None if is_ranked else "outlast disk writes" in problem
+
+
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
 @pytest.mark.parametrize(
     ("keys", "omission"),

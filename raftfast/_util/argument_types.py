@@ -14,7 +14,7 @@ from typing import Any
 
 from raftfast.errors import InputError
 from .error_messages import Origin
-from .plain_data import PLAIN, as_list, plain_data, stands_for_list
+from .plain_data import PLAIN, as_list, is_duration, plain_data, stands_for_list
 from .units import DAY_MS
 from .wording import joined
 
@@ -82,6 +82,8 @@ class Parameter:
 
     @cached_property
     def _takes_only_lists(self) -> bool:
+        if self.name == "names":  # `compare` must tell "AB", which names two sides, from ["AB"].
+            return False
         return bool(self._types & _LISTS) and self._types <= {*_LISTS, "str", "None"}
 
     @cached_property
@@ -91,12 +93,22 @@ class Parameter:
     def _plain(self, value: Any) -> Any:
         if self._takes_only_paths:
             return value  # An open file is iterable, but must not be read.
+        if self.name == "stalls":
+            value = self._with_rate_as_number(value)
         if "Failovers" not in self._types:
             return plain_data(value, _UNITS_MS.get(self.name.rpartition("_")[2]))
         # The value may be measured times, which are too many to convert one by one.
         if stands_for_list(value) and not _is_array_of_times(value):
             return as_list(value)
         return value
+
+    def _with_rate_as_number(self, stalls: Any) -> Any:
+        """Refuse a duration as the rate of stalls, because only their lengths are times."""
+        if stands_for_list(stalls):
+            stalls = as_list(stalls)
+        if isinstance(stalls, list | tuple) and stalls and is_duration(stalls[0]):
+            raise self._error(stalls[0], "a pair that begins with the number of stalls a day")
+        return stalls
 
     def _number(self, number: float) -> float:
         if number and self._takes_only_paths:  # Python would take it for a file descriptor.

@@ -134,3 +134,9 @@ def test_named_sides_keep_their_verdict_and_their_descriptions():
     sizes = report(nodes=[3, 5], strategy=["uniform"])
     assert "A: 3 servers" in sizes
     assert "No winner" not in sizes
+
+
+@pytest.mark.parametrize("names", [["v1"], "old"])
+def test_one_name_is_not_split_between_two_sides(names):
+    with pytest.raises(raftfast.InputError, match="needs 2 names, one for each side, not 1"):
+        raftfast.compare(vary={"nodes": [3, 5]}, names=names, trials=60)

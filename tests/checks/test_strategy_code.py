@@ -127,6 +127,9 @@ def test_the_workflow_loads_the_code_that_the_check_file_names(path, capsys):
     keys = ["-p", f"strategy={path}:mine", "-p", "trials=2"]
     assert main(["init", "--check", "paper", *keys]) == main(["init", "--workflow"]) == 0
     _, *save = shlex.split(capsys.readouterr().out.splitlines()[-1])
+    # The guards have their own numbers of trials, which would take half a minute.
+    checks = Path("raftfast.toml")
+    checks.write_text(re.sub(r"trials = \d+", "trials = 2", checks.read_text("utf-8")), "utf-8")
     assert main(save) == 0
 
     text = Path(".github/workflows/raftfast.yml").read_text("utf-8")

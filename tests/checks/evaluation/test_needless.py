@@ -176,8 +176,8 @@ def test_the_interpreted_backend_gets_no_limit_that_takes_minutes(options, has_l
     ("disk", "limit", "sizes"),
     [
         ({"p50": 2, "p99": 100}, 1e5, [240]),
-        ({"p50": 10, "p99": 200, "max": 1000}, 1, [240, 2000]),
-        ({"p50": 10, "p99": 200, "max": 1000}, 0.1, [240, 2000, 4000]),
+        ({"p50": 10, "p99": 200, "max": 1000}, 1, [240, 1333]),
+        ({"p50": 10, "p99": 200, "max": 1000}, 0.1, [240, 1333, 4000]),
     ],
 )
 def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, sizes):

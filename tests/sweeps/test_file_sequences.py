@@ -13,7 +13,7 @@ import pytest
 
 import raftfast
 from raftfast import Notice, SweepResult
-from raftfast.sweeps.storage import results_file
+from raftfast.sweeps.storage import write_ahead_log
 from tests.support.command import environment
 from tests.support.examples import seeds
 from tests.support.time_limits import PATIENCE_S
@@ -177,7 +177,7 @@ def test_an_idle_program_does_not_keep_results_out_of_the_file():
 
 
 def test_a_query_that_keeps_results_in_the_log_is_reported(monkeypatch):
-    monkeypatch.setattr(results_file, "_READERS_MS", 0)
+    monkeypatch.setattr(write_ahead_log, "_READERS_MS", 0)
     with closing(sqlite3.connect("a.db")) as other:
         other.execute("BEGIN")
         with pytest.warns(Notice, match="the latest results stay in a.db-wal"):

@@ -47,4 +47,6 @@ def has_expected_tables(db: sqlite3.Connection, version: int) -> bool:
     metrics = sql_schema.stored_metrics(version)
     header = sql_schema.read_header(db)
     swept = header[1 : -len(rows.header((), metrics)) + 1]
-    return header == rows.header(swept, metrics) and set(objects) == sql_schema.objects(header)
+    if header != rows.header(swept, metrics):
+        return False
+    return set(objects) == sql_schema.objects(tuple(header))

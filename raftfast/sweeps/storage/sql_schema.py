@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 from contextlib import closing
+from functools import lru_cache
 from typing import Any
 from zlib import crc32
 
@@ -94,12 +95,13 @@ def stored_metrics(version: int) -> tuple[str, ...]:
     return tuple(name for name in rows.METRICS if name in columns)
 
 
-def objects(header: Sequence[str]) -> set[tuple[Any, ...]]:
+@lru_cache(maxsize=16)  # All shards of a sweep have the same columns.
+def objects(header: tuple[str, ...]) -> frozenset[tuple[Any, ...]]:
     """Return the rows that OBJECTS selects from a results file with these columns."""
     with closing(sqlite3.connect(":memory:")) as db:
         for statement in statements(header):
             db.execute(statement)
-        return set(db.execute(OBJECTS))
+        return frozenset(db.execute(OBJECTS))
 
 
 def read_header(db: sqlite3.Connection) -> list[str]:

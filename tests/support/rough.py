@@ -7,6 +7,11 @@ def roughen(patch: pytest.MonkeyPatch) -> None:
     from raftfast.runs.long_run import precision  # numpy must wait until conftest.py limits it.
 
     rough = precision.Precision(
-        precision.ROUGH, faults_max=100, episodes_max=300, episodes_per_crash=4, pilot_trials=1
+        precision.ROUGH,
+        faults_max=100,
+        episodes_max=300,
+        episodes_per_crash=4,
+        pilot_trials=1,
+        stage_stalls=100,
     )
     patch.setattr(precision, "DEFAULT", rough)

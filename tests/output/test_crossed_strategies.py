@@ -15,7 +15,7 @@ from tests.support.next_steps import PRINTED
 
 pytestmark = [
     pytest.mark.skipif(not HAS_COMPILED, reason="needs years of heartbeats"),
-    pytest.mark.usefixtures("rough_rates"),
+    pytest.mark.usefixtures("rough_rates", "short_runs"),
 ]
 
 WINNER = re.compile(r"best|fastest|shortest|sooner|ominated|\*\d")

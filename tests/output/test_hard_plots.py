@@ -67,7 +67,7 @@ def grid(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.usefixtures("rough_rates", "short_runs")
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
 def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
     figures = []
@@ -132,17 +132,22 @@ KINDS = {
     "trace": "trace --trial 0 -p nodes={servers}",
     "run": "run -n {count}",
 }
+WITH_LIMITED_ROWS = ("effects", "comparison", "measured", "check")
+BEYOND_ROW_LIMIT = 45
+"""These plots show at most 40 rows, so more values would only take longer to compute."""
 THREE_PANELS = [
     (kind, 3) for kind, line in KINDS.items() if re.search("{(panels|constraints|metrics)}", line)
 ]
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("untimed_checks", "rough_rates")
+@pytest.mark.usefixtures("untimed_checks", "rough_rates", "short_runs")
 @pytest.mark.parametrize("count", [2, 20, 200])
 @pytest.mark.parametrize(("kind", "panels"), [*((kind, 1) for kind in KINDS), *THREE_PANELS])
 def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_path, monkeypatch):
     line = KINDS[kind]
+    if kind in WITH_LIMITED_ROWS:
+        count = min(count, BEYOND_ROW_LIMIT)
     figures = []
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     parts = {

@@ -20,7 +20,7 @@ KEYED_BY_DATA = {"scenario", "used", "unmatched", "not_measured", "failures"}
 """The fields whose own keys are names from the input."""
 
 STALLS = "--stalls 1/day --stall-ms 50..400"
-ATEN = "rabbitmq-ra -p detector=aten -L poll_ms=5,5000"
+ATEN = "rabbitmq-ra -p detector=aten -L poll_ms=50,5000"
 GRID = "paper -n 200 -L election=150..300,300..600 -L latency=1,40"
 COMMANDS = [
     f"run paper -n 20 {STALLS} --scenario rejoin --strategy slots",

@@ -14,7 +14,7 @@ from raftfast.scenarios.schema import DISTRIBUTIONS
 from raftfast.sweeps.storage.sql_schema import text_checksum
 from tests.support.command import raftfast
 
-pytestmark = pytest.mark.usefixtures("in_tmp_path", "rough_rates")
+pytestmark = pytest.mark.usefixtures("in_tmp_path", "rough_rates", "short_runs")
 
 SHORT = '{samples="short.csv"}'
 LONG = '{samples="long.csv"}'

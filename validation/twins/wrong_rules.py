@@ -38,11 +38,10 @@ class WrongRule(NamedTuple):
         for seed, records in read_records(self.library).items():
             scenario = LIBRARIES[self.library].script(seed).scenario()
             wrong = self.simulate(scenario)
+            if not verdict(records, wrong).is_unexplained:
+                continue
             right = simulate(scenario, len(wrong["campaigns"]))
-            if (
-                verdict(records, wrong).is_unexplained
-                and not verdict(records, right).is_unexplained
-            ):
+            if not verdict(records, right).is_unexplained:
                 return seed
         return None
 

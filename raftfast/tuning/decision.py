@@ -275,7 +275,7 @@ def decide(
         return Decision(current, evidence.unless_unexplained("chance"))
     if evidence.hides_elections:
         return Decision(current, "hidden")
-    return _decide_shorter(shortest(accepted), values[0], current, accepted, evidence)
+    return _decide_shorter(shortest, values[0], current, accepted, evidence)
 
 
 def _no_rate_reason(evidence: Evidence) -> Reason:
@@ -315,11 +315,16 @@ def _decide_longer(
 
 
 def _decide_shorter(
-    best: int | None, lowest: int, current: int, accepted: float, evidence: Evidence
+    shortest: Callable[[float], int | None],
+    lowest: int,
+    current: int,
+    accepted: float,
+    evidence: Evidence,
 ) -> Decision:
-    """Decide whether to shorten the timeout to `best`, the shortest that meets the limit."""
+    """Decide whether to shorten the timeout to the shortest value that meets the limit."""
     if accepted < evidence.reliable_per_month:
         return Decision(current, "few days")
+    best = shortest(accepted)
     if best is None or best > WORTHWHILE_FRACTION * current:
         is_bound = best == lowest and lowest > WORTHWHILE_FRACTION * current
         return Decision(current, "lower bound" if is_bound else "keep")

@@ -35,6 +35,36 @@ def test_the_stages_count_the_stalls_of_each_length_once(has_memory, crashes, mo
         assert counted == pytest.approx(rate.per_day(length_ms) * MONTH_DAYS * months, rel=0.15)
 
 
+@pytest.mark.parametrize(
+    ("do", "may_learn", "deposing_ms", "is_small"),
+    [
+        ("pause", False, 900, True),
+        ("pause", False, 950, False),
+        ("pause", True, 900, False),
+        ("disk-stall", False, 900, False),
+    ],
+)
+def test_the_stages_are_small_if_many_stalls_depose_leaders(do, may_learn, deposing_ms, is_small):
+    rate = StallRate(do, lambda ms: 5000 * max(1 - ms / 1000, 0))
+    stalls = [ScreenedStall(rate)]
+    schedule = Schedule(stalls, 50, 1, Precision(), may_learn, deposing_ms=deposing_ms)
+    assert (len(schedule.faults(1, 0).planned) < 1000) == is_small
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", ["uniform", "slots"])
+def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
+    def measure():
+        trials = long_trials("etcd", (5000, (100, 3000)), strategy=strategy)
+        return trials.needless_per_month(240), trials._player.events
+
+    rate, events = measure()
+    monkeypatch.setattr(Schedule, "_is_often_deposed", lambda _: False)
+    full_rate, full_events = measure()
+    assert rate == pytest.approx(full_rate, rel=0.03)
+    assert events < full_events / 3
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", all_strategies())
 def test_stalls_that_cause_no_campaign_leave_the_failover_within_its_margins(strategy):

@@ -1,0 +1,406 @@
+"""Finds the setting that gives the fastest failover with acceptably few needless elections."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import count
+
+from raftfast import engine
+from raftfast._util.processes import each_result
+from raftfast._util.type_aliases import Progress
+from raftfast.runs.long_run.expectation import Expectation, interval_fields
+from raftfast.runs.long_run.hazards import find_hazards
+from raftfast.runs.long_run.precision import ROUGH
+from raftfast.runs.long_run.spikes import SpikeRun, confirming_run
+from raftfast.runs.long_run.stalls import StallRate
+from raftfast.runs.long_run.trials import LongTrials
+from raftfast.runs.problems import warn_of_problems
+from raftfast.scenarios.scenario import Scenario
+from raftfast.statistics.counts import poisson_mean
+from .choices import Choices, Profiles
+from .decision import (
+    INCIDENTS_MIN,
+    WITHOUT_RATES,
+    WORTHWHILE_FRACTION,
+    Decision,
+    Evidence,
+    Reason,
+    Shortfall,
+    decide,
+)
+from .inputs import TunedCluster
+from .recommendation import Objective, Option, Recommendation, rates_are_known
+
+_FEW_VALUES = 20
+"""If a setting has at most this many candidate values, as raft_multiplier does, the table shows the
+neighbours of the recommended value. Otherwise, it shows half the recommended value instead."""
+_SIMILAR_FRACTION = 0.2
+"""An option is left out of the table if it is within this fraction of the current value."""
+_LEASE_STEP_FRACTION = 0.15
+"""The timeout is adjusted by this fraction at each step until clients keep their leases."""
+_AVAILABILITY_STEPS = 8
+"""The number of steps from the shortest to the longest timeout for the "availability" goal."""
+_ROUGH_MARGIN = 0.15
+"""If the rough rate differs from a limit by more than this fraction, no precise rate is needed."""
+_STEP_UP_FACTOR = 1.25
+"""After a value has clearly failed its confirmation, values below this multiple are skipped."""
+_OUTAGE_FRACTION = 0.9
+"""For the "availability" goal, a change must cut the time without a leader to this fraction."""
+_KUBERNETES_LOST_PER_MONTH = 1 / 12
+_KUBERNETES_MARGIN = 1.2
+"""The margin for random variation in lost Kubernetes leases. Unless the user sets a limit, a longer
+election timeout is accepted if it loses at most this factor more leases than the current timeout,
+plus one lease a year."""
+_LEASE_REDUCTION_FACTOR = 10
+"""With only a few days of logs, a shorter timeout must reduce lost leases by this factor."""
+_ALL_CLEAR = ("keep", "lower bound", "chance")
+"""The reasons that tell the user that nothing needs to be done."""
+_UNKNOWN_EXPECTATION = Expectation(math.nan, math.nan, math.nan, math.nan)
+
+
+class _Search:
+    """Simulates each value of the timeout setting at most once, and only as precisely as needed.
+
+    The methods take a value of the setting, or None for the current settings.
+    """
+
+    def __init__(
+        self, cluster: TunedCluster, objective: Objective, progress: Progress | None
+    ) -> None:
+        self.cluster = cluster
+        self.objective = objective
+        self._progress = progress
+        # Remove the events. Each option gets its own events, and parsing the original events would
+        # take longer than the simulation.
+        self._scenario = cluster.scenario.replace(**{"scenario.event": []})
+        kind = Profiles if cluster.place == "openshift" else Choices
+        self.choices = kind(self._scenario, cluster.round_trip_ms)
+        self._simulated = count(1)
+        self._trials: dict[int | None, LongTrials] = {}
+        self._options: dict[int | None, Option] = {}
+        self.plain_runs: dict[int | None, SpikeRun | None] = {}
+        self._corrected_rates: dict[int, float] = {}
+        self.evidence = cluster.evidence
+        # These problems cause elections that are not simulated, or show that the cluster is
+        # already beyond its limits.
+        kinds = {finding.kind for finding in cluster.findings}
+        self._misses_leases = "lost leases" in kinds and cluster.loses_more_leases(
+            self._lost_leases(None)
+        )
+        if self._misses_leases or kinds - {"crashes", "member stalls", "lost leases"}:
+            self.evidence = replace(self.evidence, against_shorter="cause")
+
+    def _key(self, value: int | None) -> int | None:
+        is_current = value == self.choices.current and not self.choices.must_change
+        return None if is_current else value
+
+    def _scenario_for(self, value: int | None) -> Scenario:
+        return self._scenario if value is None else self.choices.scenario(value)
+
+    def _report_progress(self) -> None:
+        if self._progress:
+            # Estimate the total as the steps of a binary search plus the options in the table.
+            done = next(self._simulated)
+            self._progress(done, max(done, len(self.choices.values).bit_length() + 6))
+
+    def trials(self, value: int | None) -> LongTrials:
+        if (key := self._key(value)) not in self._trials:
+            self._report_progress()
+            crashes = self.objective.crashes_per_month
+            self._trials[key] = LongTrials(self._scenario_for(key), self.cluster.stalls, crashes)
+        return self._trials[key]
+
+    def rough_per_month(self, value: int) -> float:
+        return max(self.trials(value).needless_per_month(ROUGH), self._least_rate(value))
+
+    def is_at_most(self, value: int, limit: float) -> bool:
+        """Return whether needless elections meet a monthly limit. This is monotonic in `limit`."""
+        if self._least_rate(value) > limit:
+            return False
+        if self.trials(value).rate_far_above(limit):
+            return False
+        if abs((rough := self.rough_per_month(value)) - limit) > _ROUGH_MARGIN * limit:
+            return rough < limit
+        return self.trials(value).needless_per_month() <= limit
+
+    def can_meet_limit(self) -> bool:
+        if self.cluster.is_too_small:
+            return True  # Such a cluster cannot replace its leader.
+        return self.is_at_most(self.choices.values[-1], self.objective.needless_per_month)
+
+    def _least_rate(self, value: int) -> float:
+        """Return the highest rate that `confirms` has found for a similar or a larger value."""
+        # The report judges the current and the largest value, so they need evidence of their own.
+        may_skip = value not in (self.start, self.choices.values[-1])
+        near_miss = (1 + _ROUGH_MARGIN) * self.objective.needless_per_month
+        rates = []
+        for failed, rate in self._corrected_rates.items():
+            # After a near miss, the next value probably meets the limit.
+            factor = _STEP_UP_FACTOR if may_skip and rate > near_miss else 1.0
+            if value <= factor * failed:
+                rates.append(rate)
+        return max(rates, default=0.0)
+
+    def confirms(self, decision: Decision) -> bool:
+        """Check the rough rate behind a decision. After a failure, it must be made again."""
+        value = decision.value
+        if not rates_are_known(self.evidence, self.objective, decision):
+            return True
+        self.observe(value)
+        rate = self.option(value).expectation.needless_per_month
+        assumed = (1 + _ROUGH_MARGIN) * self.rough_per_month(value)
+        limit = self.objective.needless_per_month
+        if rate <= limit or (rate <= assumed and not self.is_at_most(value, limit)):
+            return True
+        self._corrected_rates[value] = rate
+        return False
+
+    def observe(self, value: int | None) -> None:
+        """Start an option's confirming run if necessary, and correct a rate that it refutes."""
+        key = self._key(value)
+        if key in self.plain_runs:
+            return
+        self.plain_runs[key] = None
+        scenario = self._scenario_for(key)
+        # Unlike a sweep's short check, the estimate has enough slow writes to be reliable.
+        hazards = find_hazards(scenario)._replace(writes=0.0)
+        if not any(hazards):
+            return
+        self._report_progress()
+        run = self.plain_runs[key] = confirming_run(scenario, hazards, 1, engine.name())
+        expected = self.option(key).expectation
+        if run.per_month > max(expected.needless_per_month, self.objective.needless_per_month):
+            low = poisson_mean(run.elections, 0.025) / run.months
+            high = poisson_mean(run.elections + 1, 0.975) / run.months
+            observed = interval_fields("needless_per_month", run.per_month, low, high)
+            self._add(key, replace(expected, **observed))
+
+    def option(self, value: int | None) -> Option:
+        if (key := self._key(value)) not in self._options:
+            self._add(
+                key,
+                _UNKNOWN_EXPECTATION
+                if self.cluster.is_too_small
+                else self.trials(key).expectation(),
+            )
+        return self._options[key]
+
+    def _add(self, key: int | None, expectation: Expectation) -> None:
+        self._report_progress()
+        scenario = self._scenario_for(key)
+        timeout_ms = scenario.timeouts.scaled_ms[0]
+        self._options[key] = Option(self.choices.settings_of(scenario), timeout_ms, expectation)
+
+    def simulate(self, values: Sequence[int], jobs: int | None) -> None:
+        """Simulate in parallel the values that the search has not tried yet."""
+        tried = self._trials.keys() | self._options.keys()
+        keys = [key for key in map(self._key, values) if key not in tried]
+        scenarios = {key: self._scenario_for(key) for key in keys}
+        work = partial(
+            _simulate_expectation, scenarios, self.cluster.stalls, self.objective.crashes_per_month
+        )
+        for key, expectation in each_result(work, keys, jobs):
+            self._add(key, expectation)
+
+    def _nearest_supported(self, value: int) -> int:
+        """Return the value, or the current one if the data do not support a change towards it."""
+        if value > self.start:
+            return value if self.evidence.incidents >= INCIDENTS_MIN else self.start
+        return value if self.evidence.against_shorter is None else self.start
+
+    @property
+    def start(self) -> int:
+        """The current value, rounded up to an allowed value if it must change."""
+        values = self.choices.values
+        current = self.choices.current
+        if not self.choices.must_change:
+            return current
+        return values[min(bisect_left(values, current), len(values) - 1)]
+
+    def _reason_to_wait(self) -> Reason | None:
+        """Return a reason, if any, to keep the settings even if the round trips are too long."""
+        cluster = self.cluster
+        if cluster.data and cluster.data.lacks_leader:
+            return "no leader"
+        if cluster.is_too_small:
+            return "too small"
+        return "unknown timeout" if cluster.doubts_timeout else None
+
+    def decision(self, jobs: int | None) -> Decision:
+        """Return the decision for the goal, ignoring its effect on client leases."""
+        values = self.choices.values
+        evidence = self.evidence
+        data = self.cluster.data
+        if reason := self._reason_to_wait():
+            self.choices.must_change = None
+            return Decision(self.choices.current, reason)
+        if self.choices.must_change:
+            evidence = replace(evidence, against_shorter="keep")
+        accepted = self.objective.needless_per_month
+        decision = decide(
+            values, self.rough_per_month, self.is_at_most, self.start, accepted, evidence
+        )
+        if data and data.expired_leases and evidence.days:
+            leases = Evidence(evidence.days, data.expired_leases, hides_elections=True)
+            if leases.contradicts(self._lost_leases(self.start)):
+                decision = Decision(self.start, "misfit")
+        has_rates = rates_are_known(evidence, self.objective, decision)
+        if has_rates and self._misses_leases and self.objective.lost_leases_per_month < math.inf:
+            decision = Decision(self.start, "misfit")
+        if self.objective.goal == "availability" and has_rates and _is_explained(decision):
+            return Decision(self._most_available(jobs), "chosen")
+        if self.choices.must_change and decision.value == self.start:
+            shortfall: Shortfall | None = None if _is_explained(decision) else "no rate"
+            return Decision(self.start, self.choices.must_change, shortfall)
+        if decision.reason == "no rate" and data and data.has_only_counters:
+            return Decision(self.start, "counters")
+        if decision.reason in _ALL_CLEAR and data and (data.shutdowns or data.leader_errors):
+            return Decision(self.start, "cause")
+        return decision
+
+    def _most_available(self, jobs: int | None) -> int:
+        values = self.choices.values
+        steps = (
+            round((len(values) - 1) * (i / _AVAILABILITY_STEPS) ** 3)
+            for i in range(_AVAILABILITY_STEPS + 1)
+        )
+        tried = sorted({self.start, *(self._nearest_supported(values[i]) for i in steps)})
+        self.simulate(tried, jobs)
+        outages = {value: self.option(value).expectation.outage_ms_per_month for value in tried}
+        best = min(tried, key=outages.__getitem__)
+        return best if outages[best] <= _OUTAGE_FRACTION * outages[self.start] else self.start
+
+    def limit_lost_leases(self, decision: Decision) -> Decision:
+        """Move a decision to a nearby timeout, if any, that meets the limit on lost leases."""
+        values = self.choices.values
+        limit = self.objective.lost_leases_per_month
+        tells_rate = self.evidence.tells_rate(self.objective.needless_per_month)
+        if not (tells_rate and _is_explained(decision)):
+            return decision
+        if limit < math.inf:
+            bounds = [self._nearest_supported(end) for end in (values[0], values[-1])]
+            return self._meet_lease_limit(decision, limit, bounds)
+        if self.cluster.is_kubernetes and decision.value > self.start:
+            limit = _KUBERNETES_MARGIN * self._lost_leases(self.start) + _KUBERNETES_LOST_PER_MONTH
+            limited = self._meet_lease_limit(decision, limit, [self.start])
+            before = self.option(self.start).expectation
+            after = self.option(limited.value).expectation
+            if (
+                limited == decision
+                or after.needless_per_month <= WORTHWHILE_FRACTION * before.needless_per_month
+            ):
+                return limited
+            return Decision(self.start, "leases")
+        # Shorten a timeout that causes lost leases, even if the logs are short and uneventful.
+        is_uneventful = decision.reason == "few days" and not self.evidence.shows_trouble
+        if self.cluster.is_kubernetes and is_uneventful:
+            limit = max(
+                _KUBERNETES_LOST_PER_MONTH, self._lost_leases(self.start) / _LEASE_REDUCTION_FACTOR
+            )
+            return self._meet_lease_limit(decision, limit, [self._nearest_supported(values[0])])
+        return decision
+
+    def _meet_lease_limit(
+        self, decision: Decision, limit: float, bounds: Sequence[int]
+    ) -> Decision:
+        for end in bounds:
+            value = decision.value
+            while self._lost_leases(value) > limit and value != end:
+                value = self._step_towards(value, end)
+            if self._lost_leases(value) <= limit:
+                reason: Reason = "leases" if value < decision.value else "longer for leases"
+                return decision if value == decision.value else Decision(value, reason)
+        return decision
+
+    def _lost_leases(self, value: int | None) -> float:
+        return self.option(value).expectation.lost_leases_per_month or 0.0
+
+    def _step_towards(self, value: int, end: int) -> int:
+        low, high = sorted((value, end))
+        between = [choice for choice in self.choices.values if low < choice < high]
+        wanted = value * (1 + math.copysign(_LEASE_STEP_FRACTION, end - value))
+        return min([*between, end], key=lambda choice: abs(choice - wanted))
+
+    def others(self, decision: Decision) -> set[int]:
+        """Return the values to show in addition to the current and recommended values."""
+        choices = self.choices
+        value = decision.value
+        values = choices.values
+        has_rates = rates_are_known(self.evidence, self.objective, decision)
+        if decision.reason not in ("counters", "unexplained") and not has_rates:
+            return set()
+        at = bisect_left(values, value)
+        is_one_of_few = len(values) <= _FEW_VALUES
+        near = values[max(0, at - 1) : at + 2] if is_one_of_few else [value / 2]
+        tolerance = 0.0 if is_one_of_few else _SIMILAR_FRACTION
+        others = set()
+        for wanted in (*near, 2 * value, 4 * value):
+            is_in_range = values[0] <= wanted <= values[-1]
+            if is_in_range and not math.isclose(wanted, choices.current, rel_tol=tolerance):
+                others.add(choices.nearest(wanted))
+        # In these cases, the report mentions the longest timeout, so the table must include it.
+        if decision.reason == "stalls" or decision.shortfall == "upper bound":
+            others.add(values[-1])
+        return others - {value, choices.current}
+
+
+def _is_explained(decision: Decision) -> bool:
+    return decision.reason not in WITHOUT_RATES
+
+
+def _simulate_expectation(
+    scenarios: Mapping[int | None, Scenario],
+    stalls: Sequence[StallRate],
+    crashes: float,
+    key: int | None,
+) -> Expectation:
+    return LongTrials(scenarios[key], stalls, crashes).expectation()
+
+
+def recommend(
+    cluster: TunedCluster,
+    objective: Objective,
+    progress: Progress | None = None,
+    jobs: int | None = 1,
+) -> Recommendation:
+    """Recommend a value for the setting that controls the election timeout.
+
+    The heartbeat interval changes only if it is shorter than a round trip, or as part of an
+    OpenShift profile.
+    """
+    search = _Search(cluster, objective, progress)
+    choices = search.choices
+    while True:
+        unlimited = search.decision(jobs)
+        decision = search.limit_lost_leases(unlimited)
+        if search.confirms(decision):
+            break
+    wanted = {unlimited.value} - {decision.value}
+    others = sorted((search.others(decision) | wanted) - {choices.current})
+    search.simulate(others, jobs)
+    if rates_are_known(search.evidence, objective, decision):
+        # The table must not make a shorter timeout look as safe as the recommended one.
+        for value in (None, *others):
+            if search.option(value).timeout_ms < search.option(decision.value).timeout_ms:
+                search.observe(value)
+    is_current = decision.value == choices.current and not choices.must_change
+    warn_of_problems({"": cluster.scenario if is_current else choices.scenario(decision.value)})
+    return Recommendation(
+        objective=objective,
+        cluster=cluster,
+        varied=choices.varied,
+        best=search.option(decision.value),
+        current=search.option(None),
+        others=tuple(map(search.option, others)),
+        decision=decision,
+        wanted=search.option(unlimited.value) if wanted else None,
+        lowest=choices.lowest,
+        highest=choices.highest,
+        limited_by=choices.limited_by,
+        spike_run=search.plain_runs.get(None if is_current else decision.value),
+        is_possible=search.can_meet_limit(),
+    )

@@ -35,18 +35,20 @@ def read_version(db: sqlite3.Connection, path: str) -> int:
     return int(version)
 
 
-def has_expected_tables(db: sqlite3.Connection, version: int) -> bool:
-    """Return whether the file defines exactly the tables in `sql_schema`.
+def verified_header(db: sqlite3.Connection, version: int) -> list[str] | None:
+    """Return the columns of `result`, or None unless the file has exactly the expected tables.
 
     Other objects are dangerous: a query on a view may never finish, and triggers run on writes.
     """
     objects = db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
     definition = next((sql for _, name, _, sql in objects if name == "result"), None)
     if not (isinstance(definition, str) and definition.startswith("CREATE TABLE")):
-        return False
+        return None
     metrics = sql_schema.stored_metrics(version)
     header = sql_schema.read_header(db)
     swept = header[1 : -len(rows.header((), metrics)) + 1]
     if header != rows.header(swept, metrics):
-        return False
-    return set(objects) == sql_schema.objects(tuple(header))
+        return None
+    if set(objects) != sql_schema.objects(tuple(header)):
+        return None
+    return header

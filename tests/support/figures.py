@@ -5,7 +5,7 @@ from collections import namedtuple
 from unittest import mock
 
 import numpy as np
-from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.backends.backend_agg import FigureCanvasAgg, RendererAgg
 from matplotlib.text import Text
 from matplotlib.ticker import FixedLocator
 
@@ -24,7 +24,9 @@ def assert_fits(figure):
         if text.get_visible() and text.get_text().strip() and text.get_alpha() != 0:
             drawn[text] = Text.get_window_extent(text, renderer)
 
-    with style.style(), mock.patch.object(Text, "draw", record):
+    # Rendering the glyphs is slow, and the checks need only their boxes.
+    without_glyphs = mock.patch.object(RendererAgg, "draw_text", lambda *_, **__: None)
+    with style.style(), without_glyphs, mock.patch.object(Text, "draw", record):
         canvas.draw()
     pixels = np.asarray(canvas.buffer_rgba())
     edges = (pixels[:2], pixels[-2:], pixels[:, :2], pixels[:, -2:])

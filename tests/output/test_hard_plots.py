@@ -129,30 +129,32 @@ KINDS = {
     "history": "history {files} {metrics}",
     "check": "check checks.toml --against b.json -n 20 -s 2 --allow-changed",
     "rank": "rank paper {strategies} --fixed-parameters --no-verify -n 100",
-    "trace": "trace --trial 0 -p nodes={servers}",
+    "trace": "trace --trial 0 -p nodes={count}",
     "run": "run -n {count}",
 }
-WITH_LIMITED_ROWS = ("effects", "comparison", "measured", "check")
-BEYOND_ROW_LIMIT = 45
-"""These plots show at most 40 rows, so more values would only take longer to compute."""
+COUNTS = dict.fromkeys(KINDS, (2, 20, 200))
+# These plots show at most 40 rows, so more values would only take longer to compute.
+COUNTS |= dict.fromkeys(["effects", "comparison", "measured"], (2, 20, 45))
+COUNTS["check"] = (2, 20, 30)  # This plot has at most 24 rows, unless more are breached.
+COUNTS["trace"] = (2, 20)
 THREE_PANELS = [
     (kind, 3) for kind, line in KINDS.items() if re.search("{(panels|constraints|metrics)}", line)
 ]
+LAYOUTS = [(kind, 1) for kind in KINDS] + THREE_PANELS
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("untimed_checks", "rough_rates", "short_runs")
-@pytest.mark.parametrize("count", [2, 20, 200])
-@pytest.mark.parametrize(("kind", "panels"), [*((kind, 1) for kind in KINDS), *THREE_PANELS])
+@pytest.mark.parametrize(
+    ("kind", "panels", "count"),
+    [(kind, panels, count) for kind, panels in LAYOUTS for count in COUNTS[kind]],
+)
 def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_path, monkeypatch):
     line = KINDS[kind]
-    if kind in WITH_LIMITED_ROWS:
-        count = min(count, BEYOND_ROW_LIMIT)
     figures = []
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     parts = {
         "count": count,
-        "servers": min(count, 20),
         "values": timeouts(count),
         "ranges": "latency=" + ",".join(f"{i / 20}..{i / 10}" for i in range(1, count + 1)),
         "panels": PANELS[panels],
@@ -187,3 +189,17 @@ def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path
     crosses = sum(len(line.get_xdata()) for line in axes.lines if line.get_marker() == "x")
     assert crosses + sum(text.get_text().startswith("x ") for text in axes.texts) == 2
     assert "x does not qualify" in " ".join(figures[0].get_supxlabel().split())
+
+
+@pytest.mark.slow
+def test_the_plot_of_a_check_fits_200_breaches(tmp_path, monkeypatch, untimed_checks):
+    figures = []
+    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    limits = "".join(f'thresholds.p{percent} = "<= +5%"\n' for percent in range(30, 70))
+    tables = "".join(f'[[scenario]]\nname = "cluster {i}"\n' for i in range(6))
+    (tmp_path / "raftfast.toml").write_text(f"trials = 200\n{limits}{tables}", "utf-8")
+    raftfast("check", "--save", "b.json", cwd=tmp_path)
+    line = "check --against b.json --allow-changed -p scale=2 --plot plot.svg"
+    assert raftfast(*line.split(), cwd=tmp_path).returncode == 3
+    assert len(figures[0].axes[0].get_yticks()) == 200
+    assert_fits(figures[0])

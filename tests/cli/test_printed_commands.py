@@ -11,6 +11,7 @@ from raftfast import Scenario
 from raftfast.runs.long_run import saving
 from raftfast.runs.long_run.stalls import with_stalls
 from tests.conftest import HAS_COMPILED
+from tests.support import next_steps
 from tests.support.next_steps import follow, run_within_budget
 
 pytestmark = [
@@ -25,8 +26,6 @@ SEQUENCES = {
     "init --check": ["check", "check"],
     "init --workflow": ["init", "check"],
     "tune --demo --save c.toml; init --check c.toml -o raftfast.toml": ["run", "check", "check"],
-    f"rank etcd {WRITES} --strategy uniform --fixed-parameters --no-verify -n 300 --save best.toml;"
-    " init best.toml -o c.toml": ["run"],
     "sweep etcd -L election-timeout=600,2500 -n 300 --stalls 1/day --stall-ms 200..1500 -o a.db": [
         "sweep"
     ],
@@ -40,6 +39,15 @@ def test_the_printed_next_steps_work(commands, tmp_path):
     for line in commands.split(";"):
         followed += follow(run_within_budget(shlex.split(line), tmp_path), tmp_path)
     assert followed == SEQUENCES[commands]
+
+
+def test_a_ranking_with_writes_is_saved_within_the_budget(tmp_path, monkeypatch):
+    for module in saving, next_steps:  # The saved scenario uses up whatever budget it has.
+        monkeypatch.setattr(module, "EVENTS_MAX", module.EVENTS_MAX / 10)
+    ranking = f"rank etcd {WRITES} --strategy uniform --fixed-parameters --no-verify -n 300"
+    run_within_budget([*ranking.split(), "--save", "best.toml"], tmp_path)
+    done = run_within_budget(["init", "best.toml", "-o", "c.toml"], tmp_path)
+    assert follow(done, tmp_path) == ["run"]
 
 
 def test_tune_does_not_advise_an_endless_run_of_its_input(tmp_path, monkeypatch):

@@ -31,13 +31,15 @@ def limited_events():
         nonlocal spent
         # The simulator counts skipped events only for its last trial, so let one stand for all.
         probe = Worker(worker.config, worker.engine)
-        _, events = run(probe, seed, first, 1)
+        values, events = run(probe, seed, first, 1)
         skipped = probe.ensemble.heartbeat_skipping.events
         spent += count * (events - skipped)
         if worker.config.writes.interval >= 0:
             spent += count * skipped / SKIPPED_PER_EVENT
         if spent > EVENTS_MAX:
             pytest.fail(f"the command simulates more than {EVENTS_MAX:,.0f} events")
+        if count == 1:
+            return values, events
         return run(worker, seed, first, count)
 
     with pytest.MonkeyPatch.context() as patch:

@@ -34,6 +34,10 @@ def save_baseline(version):
     write_output()
     with fio.without_maximum():
         check(save="b.json")
+    set_baseline_version(version)
+
+
+def set_baseline_version(version):
     saved = Path("b.json")
     saved.write_text(saved.read_text().replace(VERSION, version))
 
@@ -78,3 +82,30 @@ def test_a_sweep_still_refuses_a_changed_file(version, p99_ms, monkeypatch):
     write_output(p99_ms)
     with pytest.raises(raftfast.InputError, match="holds a different sweep"):
         sweep(40)
+
+
+@pytest.mark.parametrize("syncs", [5000, 50_000])
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"persist_ms": {"mixture": [[0.5, 1], [0.5, DISK["persist_ms"]]]}},
+        {"event": [{"do": "pause", "who": 1, "at_ms": 1, "for_ms": DISK["persist_ms"]}]},
+    ],
+)
+def test_the_earlier_reading_applies_wherever_the_file_is_named(keys, syncs):
+    write_output()
+    with open("fio.txt", "a") as file:
+        file.write(f"issued rwts: total=0,{syncs},0,0\n")
+    with fio.without_maximum():
+        raftfast.check("paper", trials=500, save="b.json", **keys)
+    set_baseline_version("0.15.0")
+    assert raftfast.check("paper", trials=500, against="b.json", **keys).exit_code == 0
+
+
+def test_a_check_does_not_read_other_samples_again(monkeypatch):
+    Path("disk.csv").write_text("sync_ms\n1.5\n4\n2\n")
+    keys = {"trials": 500, "persist_ms": {"samples": "disk.csv"}}
+    raftfast.check("paper", save="b.json", **keys)
+    set_baseline_version("0.15.0")
+    monkeypatch.setattr(fio, "without_maximum", lambda: pytest.fail("the files are read again"))
+    assert raftfast.check("paper", against="b.json", **keys).exit_code == 0

@@ -10,11 +10,11 @@ from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from .memory import keeps_timeouts, may_learn
+from .pilot import HARMLESS_FRACTION
 from .precision import Precision
 from .schedule import Schedule, ScreenedStall, months_min
 from .stability import NEEDLESS_MAX
 from .stalls import StallRate, has_slow_writes, write_stall_rate
-from .trials import HARMLESS_FRACTION
 
 _STALLS_PER_MONTH_MAX = 3000
 """With more stalls, all trials together could be too short to show one election a month."""

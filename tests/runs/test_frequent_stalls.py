@@ -36,33 +36,53 @@ def test_the_stages_count_the_stalls_of_each_length_once(has_memory, crashes, mo
 
 
 @pytest.mark.parametrize(
-    ("do", "may_learn", "deposing_ms", "is_small"),
-    [
-        ("pause", False, 900, True),
-        ("pause", False, 950, False),
-        ("pause", True, 900, False),
-        ("disk-stall", False, 900, False),
-    ],
+    ("harmless_ms", "deposing_ms", "is_small"),
+    [(0, 950, True), (0, 965, False), (900, 994, True), (900, 996, False)],
 )
-def test_the_stages_are_small_if_many_stalls_depose_leaders(do, may_learn, deposing_ms, is_small):
-    rate = StallRate(do, lambda ms: 5000 * max(1 - ms / 1000, 0))
-    stalls = [ScreenedStall(rate)]
-    schedule = Schedule(stalls, 50, 1, Precision(), may_learn, deposing_ms=deposing_ms)
-    assert (len(schedule.faults(1, 0).planned) < 1000) == is_small
+def test_the_stages_are_small_if_they_count_only_deposing_stalls(
+    harmless_ms, deposing_ms, is_small
+):
+    rate = StallRate("pause", lambda ms: 5000 * max(1 - ms / 1000, 0))
+    stall = ScreenedStall(rate, harmless_ms, deposing_ms=deposing_ms)
+    planned, indexes, weights = Schedule([stall], 50, 1, Precision()).faults(1, 0)
+    is_early = (indexes == 0) & (weights < weights.max())
+    shortest_ms = planned[is_early, c.EPISODE_LENGTH].min() / 1e6
+    assert (len(planned) < 1000) == is_small
+    assert (shortest_ms > deposing_ms) == is_small
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("strategy", ["uniform", "slots"])
+@pytest.mark.parametrize("strategy", all_strategies())
 def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
     def measure():
-        trials = long_trials("etcd", (5000, (100, 3000)), strategy=strategy)
-        return trials.needless_per_month(240), trials._player.events
+        trials = long_trials("etcd", (5000, (100, 8000)), strategy=strategy)
+        return trials.rate_far_above(1), trials._player.events
 
     rate, events = measure()
-    monkeypatch.setattr(Schedule, "_is_often_deposed", lambda _: False)
+    monkeypatch.setattr(Schedule, "relies_on_deposing_stalls", False)
     full_rate, full_events = measure()
     assert rate == pytest.approx(full_rate, rel=0.03)
-    assert events < full_events / 3
+    if strategy == "fixed":  # Without memory, the stages are always small.
+        assert events == full_events
+    else:
+        assert events < full_events / 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("do", "longest_ms", "strategy"),
+    [
+        ("disk-stall", 3000, "uniform"),  # A leader without writes survives these stalls.
+        ("pause", 3000, "uniform_ms + (1200 if term > 100 else 0)"),
+        ("pause", 60_000, "uniform_ms + 5 * min(term, 1000)"),
+    ],
+)
+def test_the_stages_are_large_if_followers_wait_longer_than_in_the_pilot(do, longest_ms, strategy):
+    rate = StallRate(do, lambda ms: 50 * max(1 - ms / longest_ms, 0))
+    trials = LongTrials(Scenario.of("etcd", nodes=3, strategy=strategy), [rate])
+    assert trials._schedule.relies_on_deposing_stalls
+    trials.rate_far_above(1)
+    assert not trials._schedule.relies_on_deposing_stalls
 
 
 @pytest.mark.slow

@@ -111,17 +111,20 @@ def test_a_check_does_not_read_other_samples_again(monkeypatch):
     assert raftfast.check("paper", against="b.json", **keys).exit_code == 0
 
 
-@pytest.mark.parametrize("parts", [["a.db", "b.db"], ["b.db", "a.db"]])
+@pytest.mark.parametrize(
+    "files", ["all.db a.db b.db", "all.db b.db a.db", "a.db b.db", "b.db a.db"]
+)
 @pytest.mark.parametrize(
     ("version", "nodes", "is_named"),
     [("0.15.0", 3, True), ("0.15.0", 5, False), (VERSION, 3, False)],
 )
 def test_a_merge_names_the_shard_with_the_earlier_reading(
-    parts, version, nodes, is_named, monkeypatch
+    files, version, nodes, is_named, monkeypatch
 ):
     write_output()
     raftfast.sweep("paper", "b.db", vary={"nodes": [nodes]}, trials=20, **DISK).close()
     begin_sweep(version, monkeypatch)
+    target, *parts = files.split()
     with pytest.raises(raftfast.InputError, match="different sweep") as error:
-        raftfast.merge("all.db", parts)
+        raftfast.merge(target, parts)
     assert ("a.db lacks its longest sync" in str(error.value)) == is_named

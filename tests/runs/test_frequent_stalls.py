@@ -37,7 +37,7 @@ def test_the_stages_count_the_stalls_of_each_length_once(has_memory, crashes, mo
 
 @pytest.mark.parametrize(
     ("harmless_ms", "deposing_ms", "is_small"),
-    [(0, 950, True), (0, 965, False), (900, 994, True), (900, 996, False)],
+    [(0, 974, True), (0, 976, False), (900, 997, True), (900, 998, False)],
 )
 def test_the_stages_are_small_if_they_count_only_deposing_stalls(
     harmless_ms, deposing_ms, is_small
@@ -47,7 +47,7 @@ def test_the_stages_are_small_if_they_count_only_deposing_stalls(
     planned, indexes, weights = Schedule([stall], 50, 1, Precision()).faults(1, 0)
     is_early = (indexes == 0) & (weights < weights.max())
     shortest_ms = planned[is_early, c.EPISODE_LENGTH].min() / 1e6
-    assert (len(planned) < 1000) == is_small
+    assert (len(planned) < 1500) == is_small
     assert (shortest_ms > deposing_ms) == is_small
 
 
@@ -74,7 +74,7 @@ def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
     [
         ("disk-stall", 3000, "uniform"),  # A leader without writes survives these stalls.
         ("pause", 3000, "uniform_ms + (1200 if term > 100 else 0)"),
-        ("pause", 60_000, "uniform_ms + 5 * min(term, 1000)"),
+        ("pause", 6e6, "uniform_ms + 5 * min(term, 1000)"),
     ],
 )
 def test_the_stages_are_large_if_followers_wait_longer_than_in_the_pilot(do, longest_ms, strategy):
@@ -83,6 +83,28 @@ def test_the_stages_are_large_if_followers_wait_longer_than_in_the_pilot(do, lon
     assert trials._schedule.relies_on_deposing_stalls
     trials.rate_far_above(1)
     assert not trials._schedule.relies_on_deposing_stalls
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("per_day", "is_corrected"), [(50, True), (2, False)])
+def test_a_survived_stall_raises_the_deposing_length_only_with_stages(per_day, is_corrected):
+    trials = long_trials("etcd", (per_day, (100, 4000)))
+    (stall,) = trials._schedule.stalls
+    stall.deposing_ms = 1000  # The timeouts are between 1000 and 2000 ms.
+    trials.rate_far_above(1)
+    assert trials.has_stages == is_corrected
+    assert (1500 < stall.deposing_ms < 2400) == is_corrected
+
+
+@pytest.mark.slow
+def test_a_late_campaign_is_not_mistaken_for_learning():
+    # A disk stall begins with the next write, which may come after several timeouts.
+    disk = StallRate("disk-stall", lambda ms: 5 * max(1 - ms / 8000, 0))
+    pauses = StallRate("pause", lambda ms: 50 * max(1 - ms / 8000, 0))
+    cluster = Scenario.of("etcd", nodes=3, writes_per_s=0.5, persist_ms=1, writes_block="sending")
+    trials = LongTrials(cluster, [disk, pauses])
+    trials.rate_far_above(1)
+    assert trials._schedule.relies_on_deposing_stalls
 
 
 @pytest.mark.slow

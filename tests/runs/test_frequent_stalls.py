@@ -97,6 +97,13 @@ def test_a_survived_stall_raises_the_deposing_length_only_with_stages(per_day, i
 
 
 @pytest.mark.slow
+def test_stalls_below_the_configured_timeouts_depose_the_leaders_of_dynatune():
+    trials = long_trials("etcd", (5000, (100, 900)), strategy="dynatune", latency_ms=10)
+    trials.rate_far_above(1)
+    assert trials._schedule.relies_on_deposing_stalls
+
+
+@pytest.mark.slow
 def test_a_late_campaign_is_not_mistaken_for_learning():
     # A disk stall begins with the next write, which may come after several timeouts.
     disk = StallRate("disk-stall", lambda ms: 5 * max(1 - ms / 8000, 0))

@@ -57,6 +57,17 @@ class Pilot:
             known_ns = 0 if player.config.strategy.kind else player.timeout_ns
             player.expect_timeouts(max(longest_ns, known_ns))
 
+    @property
+    def deposing_ms(self) -> float:
+        """A first estimate of the length from which every stall causes an election."""
+        if not self.slowest_failover_ns:
+            return math.inf
+        config = self._player.config
+        if config.detector == c.DETECTOR_DYNATUNE:  # Its timeouts can be far below their range.
+            return self.detection_ms + 2 * config.heartbeat_ns / NS_PER_MS
+        # Followers may notice a crash before their timeout ends, but not a pause.
+        return max(self.slowest_failover_ns, self._player.timeout_ns) / NS_PER_MS
+
     def play(self, planned: Episodes) -> Episodes:
         """Simulate episodes on a new cluster, and return the episodes that had their fault."""
         return self._play(next(self._trials), planned)

@@ -62,6 +62,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 def matching_profile(settings: Mapping[str, float]) -> str:
     """Return the fastest OpenShift profile that is no faster than the settings, or the slowest."""
     for name, profile in PROFILES.items():
-        if all(profile[key] >= settings[key] for key in profile):
+        # A setting is missing if the user has set its scenario keys directly.
+        if all(profile[key] >= settings.get(key, 0) for key in profile):
             return name
     return list(PROFILES)[-1]

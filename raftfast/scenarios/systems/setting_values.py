@@ -51,7 +51,7 @@ def apply(merged: Given) -> Given:
         _check_given(merged, key)
     values = dict(merged.values)
     rank = dict(merged.rank)
-    numbers = _all_values(merged)
+    numbers = all_values(merged)
     set_by: dict[str, str] = {}
     for name, setting in merged.declared.items():
         keys = [key for key in setting.sets if not _is_overridden(merged, key)]
@@ -158,7 +158,7 @@ def in_force(merged: Given) -> dict[str, float]:
     preset declares settings.
     """
     numbers = {}
-    for name, number in _all_values(merged).items():
+    for name, number in all_values(merged).items():
         if not any(_is_overridden(merged, key) for key in merged.declared[name].sets):
             numbers[name] = number
     return numbers
@@ -179,7 +179,7 @@ def _rank(merged: Given, key: str) -> int:
     return max(merged.rank.get(PREFIX + name, merged.rank[SETTINGS]) for name in names)
 
 
-def _all_values(merged: Given) -> dict[str, float]:
+def all_values(merged: Given) -> dict[str, float]:
     """Return the value of every setting, either as given or as implied by the declaring layer."""
     defaults = _defaults(merged)
     numbers: dict[str, Any] = {}

@@ -145,6 +145,14 @@ def test_rare_long_stalls_are_found_among_very_many_short_ones():
 
 
 @pytest.mark.slow
+def test_short_stalls_precede_the_timed_crashes_if_few_stalls_depose_leaders():
+    with_all_stalls_ms = 1300  # from trials that are neither thinned nor staged
+    lengths = {"mixture": [[0.97, 960], [0.03, 10_000]]}
+    found = long_trials("etcd", (6, lengths)).expectation()
+    assert found.failover_ms == pytest.approx(with_all_stalls_ms, rel=0.025)
+
+
+@pytest.mark.slow
 def test_stalls_have_time_to_restore_the_preferred_leader_between_crashes():
     with_all_stalls_ms = 428  # from trials that are neither thinned nor staged
     found = long_trials("paper", (30, (80, 107)), strategy="priority").expectation()

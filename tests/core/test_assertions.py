@@ -156,7 +156,7 @@ def simulated_events(scenario):
 @pytest.mark.parametrize("shape", SHAPES)
 def test_the_assertions_hold_in_random_scenarios(shape, both):
     tried = 0
-    for seed in seeds(16):
+    for seed in seeds(40):
         scenario = Draft(f"assertions {seed} {shape}", shape).scenario
         trials = EVENTS // (simulated_events(scenario) + 50)
         worker = shortcuts.worker_with("event loop", engine_config(scenario), "python")
@@ -170,7 +170,7 @@ def test_the_assertions_hold_in_random_scenarios(shape, both):
             error.add_note(scenario.to_short_toml())
             raise
         tried += trials > 0
-    assert tried >= len(seeds(16)) // 2
+    assert tried >= len(seeds(40)) // 2
 
 
 def random_episodes(rng, player, scenario):
@@ -192,7 +192,7 @@ def random_episodes(rng, player, scenario):
 @pytest.mark.slow
 def test_the_assertions_hold_in_random_long_runs(both):
     tried = 0
-    for seed in seeds(12):
+    for seed in seeds(24):
         scenario = Draft(f"assertions {seed}", "election").scenario
         try:
             compiled = Player(scenario, LONG_RUN_HEARTBEATS)
@@ -207,7 +207,7 @@ def test_the_assertions_hold_in_random_long_runs(both):
             found, _ = Player(scenario).play(scenario.seed, 0, planned)
         assert found.tolist() == expected.tolist(), scenario.to_short_toml()
         tried += 1
-    assert tried >= len(seeds(12)) // 4
+    assert tried >= len(seeds(24)) // 4
 
 
 @pytest.mark.slow

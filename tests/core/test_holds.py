@@ -247,7 +247,7 @@ def assert_model_agrees(script):
 @pytest.mark.slow
 def test_traces_agree_with_the_model_and_so_do_shortcuts_and_backends():
     covered = Counter()
-    for seed in seeds(400):
+    for seed in seeds(1000):
         script = random_script(seed)
         covered += assert_model_agrees(script)
         is_interpreted = seed % INTERPRETED_EVERY == 0

@@ -102,8 +102,11 @@ def outcome(shortcut, config, seed):
 
 
 @pytest.mark.slow
-def test_random_scenarios_agree_with_the_event_loop():
-    for seed in seeds(240):
+@pytest.mark.parametrize(
+    "part", [slice(40), pytest.param(slice(40, None), marks=pytest.mark.slow)], ids=str
+)
+def test_random_scenarios_agree_with_the_event_loop(part):
+    for seed in seeds(480)[part]:
         calls.clear()
         scenario = random_scenario(seed, has_tails=seed % 6 == 5)
         config = engine_config(scenario)

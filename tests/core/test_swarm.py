@@ -112,7 +112,7 @@ def test_each_preset_holds_the_laws(name, both):
 
 @pytest.mark.parametrize("key", fnmatch.filter(schema.KEYS, "protocol.*_ms"))
 def test_the_laws_hold_if_leaders_fail_while_a_timer_runs(key, both):
-    for seed in seeds(10):
+    for seed in seeds(20):
         assert_laws(Draft(f"{seed} {key}", "leader_faults", wanted=[key]))
 
 

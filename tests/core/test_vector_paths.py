@@ -12,7 +12,6 @@ from raftfast.core.shortcuts import lane_config
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
-from tests.support.examples import examples
 from tests.support.shortcuts import worker_with
 from .test_lanes import WITHOUT_LANES
 
@@ -60,7 +59,7 @@ def compare_paths(name, nodes, trials, kind="Lanes"):
 @pytest.mark.parametrize("name", preset.names())
 def test_each_preset_agrees_with_the_portable_path(name, both):
     settled = compare_paths(name, 5, 5000, "LaneRounds")
-    for nodes, trials in {3: 20_000, 7: 20_000, 13: examples(8000), 31: examples(1000)}.items():
+    for nodes, trials in {3: 20_000, 7: 20_000, 13: 20_000, 31: 3000}.items():
         settled += compare_paths(name, nodes, trials)
     assert settled > 5000 or name in WITHOUT_LANES
 
@@ -68,5 +67,4 @@ def test_each_preset_agrees_with_the_portable_path(name, both):
 @pytest.mark.parametrize("nodes", [33, 63])
 @pytest.mark.parametrize("name", ["default", "etcd-3.5", "tikv", "consul"])
 def test_large_clusters_agree_with_the_portable_path(name, nodes, both):
-    trials = examples(4000)
-    assert compare_paths(name, nodes, trials) > trials / 2
+    assert compare_paths(name, nodes, 10_000) > 5000

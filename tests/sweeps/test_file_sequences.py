@@ -139,7 +139,7 @@ OTHER_STEPS = ["open", "read", "recommend", "compare", "close", "copy", "copy", 
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
-@pytest.mark.parametrize("seed", seeds(5))
+@pytest.mark.parametrize("seed", seeds(10))
 def test_returned_trials_are_in_the_file_and_in_its_copies(seed):
     notebook = Notebook(seed)
     steps = notebook.random.choices(WRITING_STEPS + OTHER_STEPS, k=10)

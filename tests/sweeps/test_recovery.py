@@ -252,7 +252,7 @@ def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
         ["unshare", "-rm", "sh", "-c", script], capture_output=True, text=True, check=False
     )
     assert done.returncode == 1, done.stderr
-    assert "the disk is full; stored points are kept" in done.stderr
+    assert "the disk is full" in done.stderr and "free some space" in done.stderr
     assert "violations" in done.stdout, "the status can be read on a full disk"
     assert 0 < len(contents(kept)) < len(expected)
     finish(spec, kept)

@@ -22,6 +22,15 @@ INTRODUCTION = (
     "exceptions, the other members, and the types of a result's parts.\n\n"
     "`to_pandas()` returns a result as a data frame. A row is a trial, a comparison, a point of a "
     "sweep, or a timeout that `tune` considered. `drop_constant=True` omits constant columns."
+    "\n\n## Threads\n\n"
+    "Threads may share a `Scenario`, a `Spec` and any result. The queries of one `SweepResult` "
+    "take turns, so open the file once for each thread if they must run in parallel. Close a "
+    "result only after all threads have finished with it. A `Raft`, an iterator and a plot each "
+    "belong to one thread at a time.\n\n"
+    "While your program has other threads, raftfast spawns its workers instead of forking them, "
+    "because a forked worker could inherit a held lock. The workers then need about half a second "
+    "to start, and [must be able to import your strategy](strategies.md#using-all-cores). The "
+    "threads of a Jupyter kernel itself do not count."
 )
 MEMBERS = {
     "Scenario": "load from_dict preset replace under with_strategy value settings caveats to_toml",

@@ -9,13 +9,13 @@ import subprocess
 import sys
 import threading
 import warnings
-from contextlib import closing
+from contextlib import closing, contextmanager
 from functools import cache, partial
 
 import pytest
 
 import raftfast
-from raftfast._util import interrupts, main_script, processes
+from raftfast._util import arguments, interrupts, main_script, processes
 from tests.conftest import HAS_COMPILED
 from tests.support.command import environment, raftfast as command
 from tests.support.time_limits import PATIENCE_S
@@ -307,3 +307,99 @@ def test_the_warning_about_threads_is_ignored_only_for_our_own_forks(monkeypatch
         assert pool.submit(0).result() != os.getpid()
         with pytest.raises(DeprecationWarning):
             warn()
+
+
+LOCK = threading.Lock()
+
+
+@contextmanager
+def thread_with_lock(module=__name__):
+    """Run a thread that holds LOCK, and whose function belongs to the given module."""
+    has_lock, is_done = threading.Event(), threading.Event()
+
+    def hold():
+        with LOCK:
+            has_lock.set()
+            is_done.wait()
+
+    hold.__module__ = module
+    thread = threading.Thread(target=hold)
+    thread.start()
+    has_lock.wait()
+    try:
+        yield
+    finally:
+        is_done.set()
+        thread.join()
+
+
+def sees_lock(_):
+    return LOCK.locked()
+
+
+@pytest.mark.slow
+def test_a_worker_inherits_no_lock_from_another_thread():
+    with thread_with_lock():
+        assert dict(processes.each_result(sees_lock, range(2), 2)) == {0: False, 1: False}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
+def test_only_the_threads_of_the_program_prevent_a_fork(monkeypatch):
+    monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: None)
+    current = threading.current_thread()
+    # Earlier tests may have left threads behind.
+    earlier = set(threading.enumerate()) - {current}
+    all_threads = threading.enumerate
+    monkeypatch.setattr(threading, "enumerate", lambda: list(set(all_threads()) - earlier))
+    with thread_with_lock():
+        assert not processes.forks()
+        with arguments.running_command():
+            assert processes.forks()
+    with thread_with_lock("ipykernel.iostream"):
+        assert processes.forks()
+    dict(processes.each_result(process_id, range(2), 2))
+    assert processes.forks()
+
+
+BESIDE_A_READER = """
+import resource, sqlite3, threading, raftfast
+
+class Steps:
+    def timeout_ms(self, draw):
+        return draw.low_ms + 20 * draw.server + 9 * draw.u
+
+def read():
+    while not is_done.is_set():
+        sqlite3.connect(":memory:").execute("SELECT 1").connection.close()
+
+def digests(jobs):
+    vary = dict(nodes=[3, 5])
+    with raftfast.sweep("paper", vary=vary, trials=20, jobs=jobs, strategy={strategy}) as points:
+        return points["digest"].tolist()
+
+print("started")
+is_done = threading.Event()
+threading.Thread(target=read).start()
+found = digests(2)
+is_done.set()
+print("workers" if resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt else "alone")
+assert found == digests(1)
+"""
+
+
+@compiled
+@pytest.mark.slow
+@pytest.mark.posix("resource")
+@pytest.mark.parametrize(("strategy", "expected"), [(None, "workers"), ("Steps", "alone")])
+def test_an_unguarded_script_sweeps_beside_its_own_thread(tmp_path, strategy, expected):
+    (tmp_path / "script.py").write_text(BESIDE_A_READER.format(strategy=strategy), "utf-8")
+    done = subprocess.run(
+        [sys.executable, "script.py"],
+        cwd=tmp_path,
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE_S,
+        check=True,
+    )
+    assert done.stdout.split() == ["started", expected], done.stderr

@@ -117,6 +117,10 @@ class RunError(RaftfastError):
     """
 
 
+class UnmeasurableError(RunError):
+    """A running cluster cannot be measured, because its strategy would notice any shortcut."""
+
+
 class Interrupted(KeyboardInterrupt):
     """The base class of the Ctrl-C exceptions that carry a partial result.
 

@@ -20,7 +20,8 @@ class TraceBuffer:
     - TRACE_INITIAL_CRASH, TRACE_INITIAL_LEADER: `arrival_ns` is when the leader sent its last
       heartbeat.
     - TRACE_WRITE: `arrival_ns` is when the write is done.
-    - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires.
+    - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires. With a custom
+      strategy, `term` is when the timer began, and `payload` is its timeout in ns.
     - TRACE_RULE: a user's rule has acted; `RuleCaller.traced` has the actions.
     - TRACE_LINKS: `kind` is the kind of link fault (FAULT_PARTITION or higher), negated if the
       fault ends. `server`, `peer` and `payload` are the fault's `who`, `to` and `amount` (see
@@ -77,12 +78,11 @@ class TraceBuffer:
         self.rows[i + 6] = payload
         self.rows[i + 7] = arrival
 
-    def record_timer(self, at: int, server: int, expiry: int) -> None:
-        """Add a row if the election timer of `server` has a new expiry time other than NEVER."""
-        if expiry != self.expiry[server]:
-            self.expiry[server] = expiry
-            if expiry != NEVER:
-                self.record(at, TRACE_TIMER, server, NONE, 0, 0, 0, expiry)
+    def record_timer(self, at: int, server: int, began: int, timeout: int, expiry: int) -> None:
+        """Note the new expiry time of an election timer, and add a row unless it is NEVER."""
+        self.expiry[server] = expiry
+        if expiry != NEVER:
+            self.record(at, TRACE_TIMER, server, NONE, 0, began, timeout, expiry)
 
     def record_message(self, at: int, event: int, packet: int, term: int, arrival: int) -> None:
         """Add a row for a message.

@@ -36,7 +36,16 @@ class Tracer:
         """Trace the election timers set since the last call, using `now` as the timestamp."""
         for i in range(self.nodes):
             expiry = NEVER if self.raft.role[i] == ROLE_LEADER else self.timeouts.expected_expiry(i)
-            self.trace_buffer.record_timer(now, i, expiry)
+            if expiry != self.trace_buffer.expiry[i]:
+                self.trace_timer(i, expiry, now)
+
+    def trace_timer(self, server: int, expiry: int, now: int) -> None:
+        began = 0
+        timeout = 0
+        if self.timeouts.has_strategy and expiry != NEVER:
+            began = self.timeouts.started_at[server]
+            timeout = self.timeouts.expected_timeout_ns(server)
+        self.trace_buffer.record_timer(now, server, began, timeout, expiry)
 
     def trace_roles(self, server: int, now: int) -> None:
         """Trace each role that `server` took during the handler, in order.

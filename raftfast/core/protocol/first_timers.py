@@ -142,7 +142,9 @@ class FirstTimers:
         key = random_key(DRAW_JITTER_WINDOW, server)
         length = self.clock.interval(key, 2 * draws, low, low + self.timeouts.election_span[server])
         self.timeouts.timeout[server] = length
-        return self.clock.next_poll(server, self.rng.below(key, 2 * draws + 1, length), now)
+        left = self.rng.below(key, 2 * draws + 1, length)
+        self.timeouts.started_at[server] = left - length
+        return self.clock.next_poll(server, left, now)
 
     def boot(self, server: int, now: int) -> None:
         """Start the timer of a server that restarts after a crash."""

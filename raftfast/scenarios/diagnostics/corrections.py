@@ -11,8 +11,13 @@ from msgspec.structs import astuple
 
 from raftfast.scenarios.preset import is_before
 from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import Timeouts
 from raftfast.scenarios.simulated import Simulated
-from raftfast.scenarios.strategies.named_strategies import underlying_strategy
+from raftfast.scenarios.strategies.named_strategies import (
+    is_code,
+    is_rules_only,
+    underlying_strategy,
+)
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.values.distributions import Distribution
 from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
@@ -29,7 +34,7 @@ _SHARED_PRE_CAMPAIGNS = 11
 """Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
 _EARLIER_LANE_SERVERS = 31
 
-LATEST = "0.16.0"
+LATEST = "0.17.0"
 """The last release that corrected the simulator's behaviour."""
 
 
@@ -37,8 +42,8 @@ def behaviour_corrections(
     simulated: Scenario, version: str, metric: str = "digest"
 ) -> Iterator[str]:
     """Yield a description of each correction since `version` that can change the metric."""
-    counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
-    counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
+    if is_before(version, "0.17.0") and _learnt_from_entries(simulated):
+        yield "the append requests of clients, which no longer count as heartbeats"
     if is_before(version, "0.16.0") and _dropped_a_normal(simulated):
         yield "a normal distribution with a negative mean, which is no longer left out"
     if (
@@ -51,6 +56,12 @@ def behaviour_corrections(
         yield from _corrections_of_0_14(simulated, metric)
     if is_before(version, "0.13.0"):
         yield from _corrections_of_0_13(simulated)
+    yield from _corrections_until_0_12(simulated, version, metric)
+
+
+def _corrections_until_0_12(simulated: Scenario, version: str, metric: str) -> Iterator[str]:
+    counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    counts_pre_votes = metric.partition(".")[0] in _PRE_VOTE_COUNTS
     if is_before(version, "0.12.0") and counts_pre_votes and _loses_many_pre_votes(simulated):
         yield "the counts of pre-campaigns and messages, which no longer depend on other trials"
     if is_before(version, "0.12.0") and _may_return_during_catch_up(simulated):
@@ -126,6 +137,24 @@ def _corrections_of_0_5(simulated: Scenario, metric: str) -> Iterator[str]:
     can_fail = has_faults or outlasts_election or simulated.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def may_count_heartbeats(timeouts: Timeouts) -> bool:
+    """Return whether timeouts may depend on the number or the times of earlier heartbeats."""
+    if timeouts.detector != "none":
+        return True
+    if is_code(timeouts.strategy) and not is_rules_only(timeouts.strategy):
+        return True
+    return any(name in (timeouts.formula or "") for name in ("gap_ms", "previous_ms"))
+
+
+def _learnt_from_entries(simulated: Simulated) -> bool:
+    """Whether a strategy saw a client's entry, as is simulated before a fault or a slow write."""
+    start = simulated.scenario
+    if not start.writes_per_s or not may_count_heartbeats(simulated.timeouts):
+        return False
+    write = simulated.node.persist_ms
+    return bool(start.event) or (write is not None and not write.is_nothing)
 
 
 def _dropped_a_normal(simulated: Simulated) -> bool:

@@ -1,0 +1,160 @@
+"""Observes what a strategy remembers of a few faults, after a quiet time of a given length.
+
+Nothing in the cluster is random, apart from the candidates' timeouts and the disks. Two
+observations therefore have the same faults and elections, and differ only in their quiet time.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from raftfast import engine
+from raftfast._util.array_types import Floats, Ints
+from raftfast._util.limits import ns
+from raftfast.core import constants as c
+from raftfast.errors import RaftfastError
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.values.distributions import median_ms
+from .stalls import steady
+
+SHORTEST_HEARTBEATS = 12
+"""The number of heartbeats that are always simulated before and after each fault."""
+DURATION_MS = 1e11
+_TOLERANCE = 0.02
+_SHORT_STALLS = 6  # With fewer, a high percentile of the gaps could ignore them all.
+_SAMPLES = 64  # These heartbeats show the range of timeouts that vary by themselves.
+_NEARBY_HEARTBEATS = 96, 101  # These quiet times should lead to the same election.
+_NOISE = ("network.loss", "network.duplicate", "node.process_ms", "node.drift_ppm")
+
+
+def without_noise(scenario: Scenario) -> Scenario:
+    """Return the cluster that stands for a scenario in a probe, whatever its seed and faults."""
+    keys: dict[str, Any] = {"name": "", "seed": 1, "trials": 1, "network.link": []}
+    keys |= dict.fromkeys([*_NOISE, "scenario.writes_per_s"], 0)
+    if scenario.network.latency_ms is not None:
+        keys["network.latency_ms"] = median_ms(scenario.network.latency_ms)
+    never = {"do": "pause", "who": "leader", "at_ms": 2 * DURATION_MS, "for_ms": 1}
+    return steady(scenario, [never], DURATION_MS).replace(**keys)
+
+
+class Observation(NamedTuple):
+    """The timeouts at the end of a quiet time.
+
+    Attributes:
+        timeouts: A row for each observed heartbeat, with a column for each server.
+        election: The failover time of a crash at that moment, and each server's timeout after it.
+    """
+
+    timeouts: Floats
+    election: Floats
+
+    def is_shorter_than(self, other: Observation) -> bool:
+        shortest = (1 - _TOLERANCE) * other.timeouts.min(axis=0)
+        return bool((self.timeouts.max(axis=0) < shortest).any())
+
+
+class Probe:
+    """Runs a cluster from `without_noise`. An observation is None if its leader did not last."""
+
+    def __init__(self, cluster: Scenario) -> None:
+        self._config = config = engine_config(cluster)
+        self._worker = Worker(config, engine.name())
+        self.heartbeat_ns = config.heartbeat_ns
+        self._timeout_ns = max(ns(cluster.timeouts.scaled_ms[1]), 2 * self.heartbeat_ns)
+        self._faults_ns = 0  # the time that the faults take, once they have been simulated
+
+    def finds_memory(self) -> bool:
+        """Return whether the cluster keeps a leader, and its strategy remembers earlier calls."""
+        if self._observe(SHORTEST_HEARTBEATS) is None:
+            return False  # The long run will show what is wrong.
+        strategy = self._worker.ensemble.strategy
+        return any(map(strategy.remembers_calls, range(self._config.nodes)))
+
+    def steady_state(self, heartbeats: int, jump_ns: int = 0) -> Observation | None:
+        return self._observe(heartbeats, jump_ns, _SAMPLES)
+
+    def reaches(self, state: Observation | None, heartbeats: int, jump_ns: int = 0) -> bool:
+        """Return whether a jump of the clock and some heartbeats lead to a steady state."""
+        seen = self._observe(heartbeats, jump_ns)
+        if seen is None or state is None:
+            return False
+        # If the strategy does not repeat its results, another server may lead this time.
+        axis = 0 if self._repeats else None
+        is_too_short = seen.timeouts < (1 - _TOLERANCE) * state.timeouts.min(axis=axis)
+        is_too_long = seen.timeouts > (1 + _TOLERANCE) * state.timeouts.max(axis=axis)
+        if is_too_short.any() or is_too_long.any():
+            return False
+        return not self._has_steady_elections or _have_same_election(seen, state)
+
+    @cached_property
+    def _repeats(self) -> bool:
+        first = self._observe(SHORTEST_HEARTBEATS)
+        second = self._observe(SHORTEST_HEARTBEATS)
+        return first is not None and second is not None and (first[0] == second[0]).all()
+
+    @cached_property
+    def _has_steady_elections(self) -> bool:
+        """Whether an election shows what the strategy remembers, and not just when it began."""
+        config = self._config
+        if config.timers.free_running or any(config.poll_range):
+            return False
+        first, second = map(self._observe, _NEARBY_HEARTBEATS)
+        return first is not None and second is not None and _have_same_election(first, second)
+
+    def _observe(self, heartbeats: int, jump_ns: int = 0, samples: int = 1) -> Observation | None:
+        try:
+            while True:
+                observation = self._try_to_observe(heartbeats, jump_ns, samples)
+                if self._worker.ensemble.status == c.STATUS_RUNNING:
+                    return observation
+                self._worker.grow(0)
+        except RaftfastError:  # A jump, for example, can make a timeout invalid.
+            return None
+
+    def _try_to_observe(self, heartbeats: int, jump_ns: int, samples: int) -> Observation | None:
+        self._worker.build()
+        ensemble = self._worker.ensemble
+        driver = engine.load().LongRun(ensemble, self._timeout_ns, 0, True, False)
+        driver.fix_random_timeouts()
+        rows = self._episodes(heartbeats, jump_ns)
+        played = driver.run(1, 0, rows.reshape(-1).data, len(rows))
+        if played < len(rows) or rows[-1, c.EPISODE_QUIET_CHANGES]:
+            return None
+        self._faults_ns = int(rows[:-1, [c.EPISODE_QUIET, c.EPISODE_DURATION]].sum())
+
+        timeouts = []
+        for _ in range(samples):
+            timeouts.append(self._timeouts())
+            driver.advance(driver.now + self.heartbeat_ns)
+        driver.crash(int(rows[-1, c.EPISODE_LEADER]))
+        election = [rows[-1, c.EPISODE_FAILOVER], *self._timeouts()]
+        return Observation(np.array(timeouts, float), np.array(election, float))
+
+    def _timeouts(self) -> list[int]:
+        return list(self._worker.ensemble.timeouts.timeout[: self._config.nodes])
+
+    def _episodes(self, heartbeats: int, jump_ns: int) -> Ints:
+        """Return a crash, a long stall and some short stalls, and an empty stall at the end."""
+        short_stalls_ns = np.linspace(self.heartbeat_ns, self._timeout_ns / 3, _SHORT_STALLS)
+        lengths_ns = [0, 2 * self._timeout_ns, *short_stalls_ns, 0]
+        rows = np.zeros((len(lengths_ns), c.EPISODE_SIZE), dtype=np.int64)
+        rows[:, c.EPISODE_KIND] = c.FAULT_PAUSE
+        rows[0, c.EPISODE_KIND] = c.FAULT_CRASH
+        rows[:, c.EPISODE_LENGTH] = lengths_ns
+        rows[:, c.EPISODE_QUIET] = SHORTEST_HEARTBEATS * self.heartbeat_ns
+        quiet_ns = heartbeats * self.heartbeat_ns
+        if self._config.timers.free_running:  # Such timers call the strategy only when they expire.
+            quiet_ns += 2 * self._timeout_ns
+        rows[-1, c.EPISODE_QUIET] = quiet_ns
+        if jump_ns:
+            rows[-1, c.EPISODE_AT] = self._faults_ns + jump_ns + quiet_ns
+        return rows
+
+
+def _have_same_election(first: Observation, second: Observation) -> bool:
+    return bool(np.allclose(first.election, second.election, rtol=_TOLERANCE))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, NamedTuple
 
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants
@@ -99,6 +99,9 @@ class TraceEvent:
         action: What a rule has called, such as "refuse()" or "set_timer(150)".
         sides: The sides that exist once a partition has begun or ended, given all cuts that are
             active. No message can pass between two sides.
+        timeout_ms: With a user's formula or class, the length of the timer that has expired, or of
+            the timer that a new candidate or pre-candidate has started.
+        began_ms: The time at which that expired timer began.
     """
 
     at_ms: float
@@ -119,6 +122,8 @@ class TraceEvent:
     longer_log: bool | None = None
     sides: Sides | None = None
     action: str | None = None
+    timeout_ms: float | None = None
+    began_ms: float | None = None
 
     def line(self) -> str:
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
@@ -139,13 +144,21 @@ class TraceEvent:
             return self._message_text()
         if self.event == "timeout":
             what = "heartbeat is due" if self.role == "leader" else "timer expires"
-            return f"{what} in term {self.term}"
+            return f"{what} in term {self.term}{self._timeout_text()}"
         if self.event == "become":
-            return f"becomes {self.role} in term {self.term} (was {self.before})"
+            change = f"becomes {self.role} in term {self.term} (was {self.before})"
+            return change + self._timeout_text()
         if self.event == "vote":
             whom = "itself" if self.peer == self.server else f"S{self.peer}"
             return f"votes for {whom} in term {self.term}"
         return self._state_text()
+
+    def _timeout_text(self) -> str:
+        if self.timeout_ms is None:
+            return ""
+        if self.began_ms is None:
+            return f", new timeout {self.timeout_ms:.3f}"
+        return f" (timeout {self.timeout_ms:.3f}, began at {self.began_ms:.6f})"
 
     def _state_text(self) -> str:
         if self.event == "rule":
@@ -222,18 +235,70 @@ def _sides_text(sides: Sides) -> str:
     return " | ".join(servers_text(side) for side in sides)
 
 
-def decode_events(rows: Sequence[int], rules: RuleCaller | None) -> Iterator[TraceEvent]:
-    """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers."""
+def decode_events(
+    rows: Sequence[int], rules: RuleCaller | None, *, shows_timeouts: bool = False
+) -> list[TraceEvent]:
+    """Return the events in the rows of a `TraceBuffer`, optionally with the chosen timeouts."""
+    decoded = _decoded(rows, rules)
+    if shows_timeouts:
+        return _with_timeouts(decoded)
+    return [event for event in decoded if isinstance(event, TraceEvent)]
+
+
+class _ChosenTimeout(NamedTuple):
+    timer: Timer
+    began_ms: float
+    timeout_ms: float
+
+
+def _with_timeouts(decoded: Iterable[TraceEvent | _ChosenTimeout]) -> list[TraceEvent]:
+    events: list[TraceEvent] = []
+    running: dict[int | None, _ChosenTimeout] = {}
+    campaigns: dict[int | None, int] = {}  # the place of each campaign that has no timer yet
+    set_by_rule: set[int | None] = set()
+    for item in decoded:
+        if isinstance(item, _ChosenTimeout):
+            timer = item.timer
+            running[timer.server] = item
+            if timer.server in set_by_rule:
+                set_by_rule.remove(timer.server)
+                running[timer.server] = _ChosenTimeout(
+                    timer, timer.at_ms, timer.expires_ms - timer.at_ms
+                )
+            if (place := campaigns.pop(timer.server, None)) is not None:
+                events[place] = replace(events[place], timeout_ms=running[timer.server].timeout_ms)
+            continue
+
+        event = item
+        if event.event == "timeout" and event.role != "leader" and event.server in running:
+            _, began_ms, timeout_ms = running[event.server]
+            event = replace(event, timeout_ms=timeout_ms, began_ms=began_ms)
+        elif event.event == "become":
+            campaigns.pop(event.server, None)
+            if event.role in ("candidate", "pre-candidate"):
+                campaigns[event.server] = len(events)
+            elif event.role == "leader":
+                set_by_rule.discard(event.server)
+        elif (event.action or "").startswith("set_timer"):
+            set_by_rule.add(event.server)
+        events.append(event)
+    return events
+
+
+def _decoded(
+    rows: Sequence[int], rules: RuleCaller | None
+) -> Iterator[TraceEvent | _ChosenTimeout]:
     rule_actions = iter(rules.traced if rules else ())
     group_of: dict[int, int] = {}
     side_of: dict[int, int] = {}
     for i in range(0, len(rows), 8):
         row = rows[i : i + 8]
-        at_ns, event, server, peer, kind, term, payload, _ = row
+        at_ns, event, server, peer, kind, term, payload, expiry_ns = row
         at_ms = at_ns / NS_PER_MS
         if event == constants.TRACE_TIMER:
-            continue
-        if event == constants.TRACE_SIDE:
+            timer = Timer(at_ms, server, expiry_ns / NS_PER_MS)
+            yield _ChosenTimeout(timer, term / NS_PER_MS, payload / NS_PER_MS)
+        elif event == constants.TRACE_SIDE:
             group_of[server] = kind
             side_of[server] = peer
         elif event in (constants.TRACE_SENT, constants.TRACE_LOST, constants.TRACE_RECEIVED):

@@ -140,7 +140,8 @@ def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
 
 def summary_lines(terms: Iterable[Term], events: Sequence[TraceEvent]) -> list[str]:
     """Return the terms and faults in chronological order, as lines of at most 80 columns."""
-    entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
+    entries = list(_chosen_timeouts(events))
+    entries += [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
     entries += faults(events)
     entries += _rule_actions(events)
     entries.sort(key=lambda entry: entry[0])
@@ -151,6 +152,23 @@ def summary_lines(terms: Iterable[Term], events: Sequence[TraceEvent]) -> list[s
             f"{at_ms:9.1f}  {text}", _WIDTH, subsequent_indent=indent, break_on_hyphens=False
         )
     return lines
+
+
+def _chosen_timeouts(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
+    """Yield each campaign under a user's strategy, with the expired timeout and the new one."""
+    expired: dict[int | None, TraceEvent] = {}
+    for event in events:
+        if event.timeout_ms is None:
+            continue
+        if event.event == "timeout":
+            expired[event.server] = event
+            continue
+        verb = "campaigns" if event.role == "candidate" else "pre-campaigns"
+        text = f"S{event.server} {verb} with a timeout of {event.timeout_ms:.1f}"
+        timer = expired.pop(event.server, None)
+        if timer is not None and timer.at_ms == event.at_ms:
+            text += f", after waiting {timer.timeout_ms:.1f} since {timer.began_ms:.1f}"
+        yield event.at_ms, text
 
 
 def _rule_actions(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:

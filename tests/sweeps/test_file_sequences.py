@@ -185,9 +185,10 @@ def test_a_query_that_keeps_results_in_the_log_is_reported(monkeypatch):
     assert stored_trials("a.db") == 40
 
 
-def test_the_workers_of_a_sweep_in_another_thread_do_not_use_sqlite(monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.points.encode", None)
-    with ThreadPoolExecutor(1) as pool, pool.submit(start).result() as result:
+@pytest.mark.slow
+def test_a_sweep_in_another_thread_forks_no_workers(monkeypatch):
+    monkeypatch.setattr("os.fork", None, raising=False)
+    with ThreadPoolExecutor(1) as pool, pool.submit(start, jobs=2).result() as result:
         assert result.status()["done"] == 2
 
 

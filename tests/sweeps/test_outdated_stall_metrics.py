@@ -1,4 +1,4 @@
-"""Which stall metrics of releases before 0.16.0 count as outdated, and how they are corrected."""
+"""Which stall metrics of earlier releases count as outdated, and how they are corrected."""
 
 import shutil
 from pathlib import Path
@@ -21,6 +21,7 @@ def old_sweep(monkeypatch):
     def write(preset, stalls, **keys):
         with monkeypatch.context() as earlier:
             earlier.setattr(meta_table, "_AGED_PREFIX", "unknown ")
+            earlier.setattr(meta_table, "_RESTED_PREFIX", "also unknown ")
             earlier.setattr(stall_metrics, "file_contents", lambda _: {})
             earlier.setattr(stall_metrics, "measure_stalls", lambda *_: [OLD] * 12)
             raftfast.sweep(
@@ -52,6 +53,9 @@ def disk(longest_ms):
         ("etcd", RARE, {"strategy": "rotating-followers"}, True),
         ("paper", (20, (100, 1200)), {}, False),
         ("paper", (0, 0), disk(500), True),
+        ("paper", RARE, {"detector": "phi"}, True),
+        ("paper", RARE, {"detector": "ewma"}, False),
+        ("paper", RARE, {"detector": "ewma", "writes_per_s": 100}, True),
     ],
 )
 def test_resuming_replaces_only_metrics_that_can_be_wrong(
@@ -72,3 +76,20 @@ def test_outdated_metrics_stay_if_their_file_of_stalls_is_gone(old_sweep):
     lengths.unlink()
     with pytest.warns(raftfast.Notice, match="outdated stall metrics are kept.*no such file"):
         assert state(raftfast.sweep("old.db", trials=10)) == (OLD, True)
+
+
+@pytest.mark.parametrize(
+    ("formula", "is_outdated"),
+    [("max(uniform_ms, 0.99 * previous_ms)", True), ("3 * gap_ms + 50 * u", False)],
+)
+def test_metrics_of_0_16_are_outdated_if_the_strategy_forgets_slowly(
+    formula, is_outdated, monkeypatch
+):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(meta_table, "_RESTED_PREFIX", "unknown ")
+        earlier.setattr(stall_metrics, "measure_stalls", lambda *_: [OLD] * 12)
+        vary = {"nodes": [3]}
+        raftfast.sweep("paper", "a.db", vary=vary, trials=5, stalls=RARE, strategy=formula).close()
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_: [NEW] * 12)
+    assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
+    assert state(raftfast.sweep("a.db")) == (NEW if is_outdated else OLD, False)

@@ -43,9 +43,9 @@ def document(report: CheckRun) -> bytes:
         message = _text("; ".join(report.origins))
         _add_outcome(_case(suite, "origin", "one commit and processor"), "error", message)
         _count(suite)
-    if report.is_strict and report.gaps:
+    if gaps := report.failing_gaps:
         suite = ElementTree.SubElement(root, "testsuite", name="strict")
-        _add_outcome(_case(suite, "strict", "complete"), "error", _text("; ".join(report.gaps)))
+        _add_outcome(_case(suite, "strict", "complete"), "error", _text("; ".join(gaps)))
         _count(suite)
     _count(root)
     del root.attrib["skipped"]  # The schema of Jenkins's xUnit plugin allows it only for a suite.

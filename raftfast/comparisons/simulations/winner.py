@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from raftfast.comparisons.metric_rows import Comparison, Differences, judge
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, unrestricted_name
@@ -16,8 +16,13 @@ GROUPS_MAX = 12
 """The largest number of groups of sweep points that are shown individually with a winner."""
 
 
-def side_costs(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
-    """Return a cost for the reference and each other side. Lower is better, and inf is unknown."""
+def side_costs(
+    pairs: Sequence[PairwiseResult], metric: str, excluded: Collection[int] = ()
+) -> list[float]:
+    """Return a cost for the reference and each other side. Lower is better, and inf is unknown.
+
+    `excluded` holds the places of the sides that must not win.
+    """
     rows = [_find_row(pair, metric) for pair in pairs]
     reference = next(row.reference for row in rows if row and row.metric == metric)
     values = [reference]
@@ -27,8 +32,8 @@ def side_costs(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
         electing.append(pair.have_leaders[1])
     sign = -1 if Metric.of(metric).is_better_if_larger else 1
     costs = []
-    for value, elects in zip(values, electing, strict=True):
-        if elects and value is not None:
+    for place, value in enumerate(values):
+        if electing[place] and value is not None and place not in excluded:
             costs.append(sign * value)
         else:
             costs.append(math.inf)
@@ -44,7 +49,10 @@ def _find_row(pair: PairwiseResult, metric: str) -> Comparison | None:
 
 
 def find_tied_sides(
-    compared: Compared, pairs: Sequence[PairwiseResult], sides: Sequence[Trials]
+    compared: Compared,
+    pairs: Sequence[PairwiseResult],
+    sides: Sequence[Trials],
+    excluded: Collection[int] = (),
 ) -> dict[str, list[bool]]:
     """Return, for each shown metric and each side, whether the side may be as good as the best.
 
@@ -55,7 +63,7 @@ def find_tied_sides(
     metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
     count = len({unrestricted_name(metric) for metric in metrics})
     return {
-        metric: _ties(compared, sides, metric, side_costs(pairs, metric), count)
+        metric: _ties(compared, sides, metric, side_costs(pairs, metric, excluded), count)
         for metric in metrics
     }
 

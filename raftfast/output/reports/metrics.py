@@ -324,7 +324,8 @@ class MetricColumn:
 class SideTable:
     """The values of all sides, with a column for each metric.
 
-    `ties` says for each metric which sides tie with the best side in a direct test.
+    `ties` says for each metric which sides tie with the best side in a direct test. The sides
+    at the places in `excluded` never count as best.
 
     Attributes:
         names: The label of each side, the reference first.
@@ -345,6 +346,7 @@ class SideTable:
         marks_best: bool = True,
         ties: Mapping[str, Sequence[bool]] | None = None,
         main_time: str = "election_ms",
+        excluded: Collection[int] = (),
     ) -> None:
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         rows = by_metric(pair.rows for pair in pairs)
@@ -355,7 +357,7 @@ class SideTable:
         self.columns: dict[str, MetricColumn] = {}
         self.best: dict[str, list[str]] = {}
         for metric in self.metrics:
-            costs = side_costs(pairs, metric)
+            costs = side_costs(pairs, metric, excluded)
             direct_ties = ties[metric] if ties else None
             is_first = metric == self.metrics[0]
             column = MetricColumn(

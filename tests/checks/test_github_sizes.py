@@ -31,9 +31,12 @@ def test_a_long_title_counts_the_names_that_it_omits(count, length, capsys, monk
     assert title.endswith(f" and {count - 1} more")
 
 
-def test_a_long_message_is_shortened():
-    annotation = error_annotation(InputError(70_000 * "\N{ROCKET}"), "raftfast.toml")
-    assert len(annotation.encode()) <= 2**16
+@pytest.mark.parametrize("piece", ["a", "é", "\N{ROCKET}", "ab\N{ROCKET}"])
+@pytest.mark.parametrize("count", [2049, 4097, 70_000])
+def test_a_long_message_is_shortened(piece, count):
+    annotation = error_annotation(InputError(count * piece), "raftfast.toml")
+    message = unquote(annotation.rpartition("::")[2].rstrip("\n"))
+    assert 2000 < len(message.encode("utf-16-le")) // 2 <= 4096
 
 
 @pytest.mark.parametrize(("free_bytes", "is_cut"), [(MIB, False), (700, True), (9, False)])

@@ -12,6 +12,7 @@ _Table = Mapping[str, Any]
 _NAMES = (
     "failover",
     "failover with slow disks",
+    "failover with message loss",
     "repeated failovers",
     "recovery from restarts",
     "recovery from a site loss",
@@ -28,7 +29,7 @@ _NAMES = (
 )
 _GUARD_KEYS = (
     *("name", "trials", "thresholds.", "under", "scenario.", "stop."),
-    *("cluster.leader", "network.transport", "node.persist"),
+    *("cluster.leader", "network.transport", "network.loss", "node.persist"),
 )
 """The prefixes of the keys in which a guard can differ from the scenario that it protects."""
 

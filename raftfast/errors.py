@@ -117,6 +117,10 @@ class RunError(RaftfastError):
     """
 
 
+class NoLeaderError(RunError):
+    """A measurement cannot go on, because its cluster keeps no leader. That is a result."""
+
+
 class UnmeasurableError(RunError):
     """A running cluster cannot be measured, because its strategy would notice any shortcut."""
 

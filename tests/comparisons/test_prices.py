@@ -158,7 +158,9 @@ def test_small_differences_do_not_add_up_to_a_defeat():
 def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
     done = run_command("compare", *words, "-n", "200")
     text = " ".join((done.stderr + done.stdout).split())
-    assert ("campaigns sooner" in text) == (warning is not None)
+    has_winner = "name no winner" not in text
+    assert has_winner == ("uniform_ms / 3" not in words)
+    assert ("campaigns sooner" in text) == (has_winner and warning is not None)
     assert warning in text if warning else "followers can time out" not in text
 
 

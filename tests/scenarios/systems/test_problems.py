@@ -159,7 +159,7 @@ def test_tune_follows_the_heartbeat_of_pysyncobj(heartbeat_ms, lowest_ms):
 def test_a_comparison_says_before_its_table_that_no_leader_lasts(options):
     line = f"compare -L election=150..300,30..60 -n 50 {options}"
     text = " ".join(run_command(*line.split()).stdout.split())
-    assert text.index("faster") < text.index(NO_LEADER) < text.index("election_ms.mean")
+    assert text.index("name no winner") < text.index(NO_LEADER) < text.index("election_ms.mean")
 
 
 def test_trace_states_the_problems():

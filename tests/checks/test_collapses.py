@@ -46,7 +46,8 @@ def unpacked(name):
     ],
 )
 def test_an_absolute_limit_is_decided_by_the_bound(threshold, code):
-    verdict = raftfast.check("default", n=300, limit=171, thresholds=threshold, strict=True)
+    thresholds = [threshold, "rate.censored=off"]  # Most of these trials are censored.
+    verdict = raftfast.check("default", n=300, limit=171, thresholds=thresholds, strict=True)
     assert verdict.exit_code == code
 
 

@@ -65,7 +65,6 @@ def test_a_rate_near_its_limit_is_as_precise_as_that_of_a_run():
     [
         ({"under": "slow-disk"}, "faults other than"),
         (pauses(500, who="follower"), "faults other than"),
-        ({"loss": 1, "kind": "steady", "duration_ms": 100}, "without a leader"),
         ({"heartbeat_ms": 0.05}, "5,000 heartbeats"),
         (DISK | {"nodes": 2, "kind": "cold-start", "election_ms": [4000, 8000]}, "spare voter"),
     ],

@@ -77,7 +77,7 @@ def test_a_sweep_without_any_measured_point_recommends_nothing(stalls):
 
 @pytest.mark.slow
 def test_the_wrong_rate_of_an_earlier_release_is_not_shown(monkeypatch):
-    monkeypatch.setattr("raftfast.runs.long_run.trials.has_long_run", lambda timeouts: True)
+    monkeypatch.setattr("raftfast.runs.long_run.rests.has_long_run", lambda timeouts: True)
     vary = {"detector": ["aten", "none"]}
     with raftfast.sweep(ATEN, vary=vary, poll_ms=100, stalls=STALLS) as points:
         assert points["needless_per_month"][0] > 0

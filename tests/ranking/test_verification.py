@@ -8,6 +8,7 @@ import raftfast
 from raftfast.ranking import api, verification
 from raftfast.ranking.convergence import CONVERGES, NO_LEADER, Fault, Judge
 from raftfast.ranking.report import run_command
+from raftfast.runs.long_run import rests
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as command
 
@@ -78,12 +79,18 @@ def test_random_candidates_break_the_cycle_that_traps_rotating_slots():
     assert Judge(rack.with_strategy("rotating-followers"))(trap).outcome == CONVERGES
 
 
-def test_the_audit_finds_timeouts_that_grow():
+@pytest.fixture
+def unnoticed_memory(monkeypatch):
+    """Let a strategy pass the probe for a long memory, so that only the audit can find it."""
+    monkeypatch.setattr(rests, "_probed_rest", lambda cluster: rests.Rest())
+
+
+def test_the_audit_finds_timeouts_that_grow(unnoticed_memory):
     _, text = ranked("a=uniform_ms if campaigning or previous_ms==0 else previous_ms+0.002")
     assert "No strategy passes" in text and "the mean failover was" in text
 
 
-def test_the_audit_finds_a_class_whose_timeouts_shrink():
+def test_the_audit_finds_a_class_whose_timeouts_shrink(unnoticed_memory):
     class Impatient:
         term = calls = 0
 

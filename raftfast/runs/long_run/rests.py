@@ -24,6 +24,7 @@ _RESTS = [SHORTEST_HEARTBEATS << doublings for doublings in range(8)]
 _FULL_HEARTBEATS = 32_768
 """The quiet time that is simulated in full, and thus the longest memory that can be detected."""
 _AFTER_JUMP_HEARTBEATS = 4 * _RESTS[-1]
+_DETECTOR_HEARTBEATS = c.GAPS_MAX  # This rest replaces all the gaps that a detector stores.
 
 
 class Rest(NamedTuple):
@@ -50,7 +51,7 @@ def find_rest(scenario: Scenario, config: EngineConfig) -> Rest:
     if not has_long_run(scenario.timeouts):
         return Rest(problem=NOT_MEASURED)
     if config.detector in (c.DETECTOR_ATEN, c.DETECTOR_PHI):
-        return Rest(c.GAPS_MAX)  # This rest replaces all the gaps that these detectors store.
+        return Rest(_DETECTOR_HEARTBEATS)
     strategy = config.strategy
     uses_previous = strategy.formula.inputs >> c.INPUT_PREVIOUS_MS & 1
     # Rules and other formulas see no earlier heartbeat, except in gap_ms, which forgets quickly.

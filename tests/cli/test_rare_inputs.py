@@ -28,7 +28,9 @@ OUTPUTS = {
     "run -n 5 --samples s.parquet": "5 trials",
     "run -n 5 -p formula=200": "strategy 200",
     "check rejoin -n 5 --save b.json": "rejoin: digest",
-    f"check {ETCD} -p limit_ms=1000 --threshold over_9s<=1%": "trials reached their limit",
+    f"check {ETCD} -p limit_ms=1000 --threshold over_9s<=1% --threshold rate.censored=off": (
+        "trials reached their limit"
+    ),
     f"check {ETCD} --threshold p75<=9s --json": "election_ms.p75",
     f"compare {ETCD} -L latency=1,400 --metrics over_2s": "elections over 2 s occur",
     "compare paper -n 50 -L latency=1,100 --metrics longest_outage_ms.mean": "times as long",

@@ -18,6 +18,8 @@ from tests.support.examples import examples
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
+# These figures come from other trials than those of the tables.
+LEADER_PROBLEM = re.compile(r"(?:no leader for|does not last in) about \d+ %")
 NO_RESULT = re.compile(
     r"(?:\./|etcd-)\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b"
 )
@@ -65,7 +67,7 @@ def checked_text(result):
     shown = [*map(float, NUMBER.findall(cells))]
     text = table.text(report(result))
     for summary in (item for item in items if isinstance(item, Strong)):
-        for figure in NUMBER.findall(NO_RESULT.sub("", summary)):
+        for figure in NUMBER.findall(NO_RESULT.sub("", LEADER_PROBLEM.sub("", summary))):
             rounding = 0.56 * 10 ** -len(figure.partition(".")[2])
             assert any(abs(x - float(figure)) <= rounding for x in shown), (figure, text)
     for one in tables:

@@ -1,0 +1,48 @@
+"""The budgets of confirming runs and of comparisons do not depend on the shortcuts."""
+
+import pytest
+from msgspec.structs import replace
+
+from raftfast import Scenario
+from raftfast.core.constants import FAULT_CRASH
+from raftfast.runs.long_run.player import Player, episodes
+from raftfast.runs.long_run.spikes import SteadyTrials
+from raftfast.runs.long_run.stalls import steady
+from raftfast.runs.long_run.work import event_cost
+
+DISK = {"persist_ms": {"p50": 2, "p99": 15, "max": 250}, "writes_per_s": 50}
+CLUSTERS = [{}, DISK, {**DISK, "loss": 0.005}, {"latency": {"p50": 1, "p99": 6, "max": 900}}]
+
+
+@pytest.mark.parametrize("name", ["etcd-3.5", "paper"])
+@pytest.mark.parametrize("keys", CLUSTERS, ids=str)
+def test_the_work_is_the_same_without_shortcuts(monkeypatch, name, keys):
+    def work(every_event):
+        monkeypatch.setenv("RAFTFAST_EVERY_EVENT", str(every_event))
+        cluster = Scenario.of(name, **keys)
+        trials = SteadyTrials(steady(cluster, [], 1e6))
+        trials.config = replace(trials.config, every_event=bool(every_event))
+        player = Player(cluster, keeps_writes=True)
+        assert player.config.every_event == every_event
+        player.play(1, 0, episodes(FAULT_CRASH, [0] * 5))
+        return trials.run(0, 10**11), player.events
+
+    assert work(0) == work(1)
+
+
+@pytest.mark.parametrize(
+    ("keys", "lowest", "highest"),
+    [
+        ({}, 0.005, 0.01),
+        ({"loss": 0.005}, 0.005, 0.01),
+        ({"loss": 0.1}, 0.1, 0.4),
+        (DISK, 0.05, 0.4),
+        ({"loss": 0.005, "latency": {"lognormal": [3, 1]}}, 0.1, 0.5),
+        ({"latency": {"lognormal": [100, 1]}}, 0.5, 1),
+        ({"strategy": "dynatune"}, 1, 1),
+        ({"strategy": "phi-accrual", **DISK}, 1, 1),
+    ],
+    ids=str,
+)
+def test_disturbances_make_events_expensive(keys, lowest, highest):
+    assert lowest <= event_cost(steady(Scenario.of("etcd-3.5", **keys), [], 1e6)) <= highest

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import weakref
 from types import SimpleNamespace
 
@@ -19,18 +20,18 @@ SPEED = 12.5
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("arguments", "is_timed"),
+    ("arguments", "rounds"),
     [
-        ([], False),
-        (["--format", "md"], False),
-        (["--verbose"], True),
-        (["--format", "csv"], True),
-        (["--format", "json"], True),
-        (["--threshold", "throughput >= -25%"], True),
-        (["--save", "new.json"], True),
+        ([], 0),
+        (["--format", "md"], 0),
+        (["--verbose"], 1),
+        (["--format", "csv"], 1),
+        (["--format", "json"], 1),
+        (["--threshold", "throughput >= -25%"], 2),
+        (["--save", "new.json"], 1),
     ],
 )
-def test_the_simulator_is_timed_on_demand(tmp_path, monkeypatch, capsys, arguments, is_timed):
+def test_the_simulator_is_timed_on_demand(tmp_path, monkeypatch, capsys, arguments, rounds):
     measurements = []
 
     def measure(**_):
@@ -45,7 +46,7 @@ def test_the_simulator_is_timed_on_demand(tmp_path, monkeypatch, capsys, argumen
 
     measurements.clear()
     code, out, _ = here.check("--against", "b.json", "-n", 50, *arguments)
-    assert (code, len(measurements)) == (0, 2 if is_timed else 0)
+    assert (code, len(measurements)) == (0, rounds)
     assert "nan" not in out
 
 
@@ -63,3 +64,17 @@ def test_saving_keeps_one_worker_at_a_time(tmp_path, monkeypatch):
     monkeypatch.setattr(throughput, "_timed", lambda _: throughput.TURN_S)
     raftfast.check("paper", under=["leader-crash", "slow-disk"], trials=5, save=tmp_path / "b.json")
     assert max(counts) == 1
+
+
+@pytest.mark.parametrize(("thresholds", "timings"), [([], 1), (["throughput >= -25%"], 6)])
+def test_only_a_threshold_times_the_yardstick_for_each_scenario(
+    tmp_path, monkeypatch, thresholds, timings
+):
+    calls = []
+    monkeypatch.setattr(throughput, "_reference_work", lambda: calls.append(1) or (lambda: None))
+    monkeypatch.setattr(throughput, "_timed", lambda _: throughput.TURN_S)
+    monkeypatch.setattr(throughput, "_SHARED_S", math.inf)
+    throughput._shared_turns.cache_clear()
+    faults = ["leader-crash", "slow-disk", "rejoin"]
+    raftfast.check("paper", under=faults, trials=5, thresholds=thresholds, save=tmp_path / "b.json")
+    assert len(calls) == timings

@@ -13,9 +13,10 @@ import math
 import statistics
 import time
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, lru_cache
+from itertools import islice
 from typing import Annotated
 
 from msgspec import Meta
@@ -37,6 +38,9 @@ TURN_S = 0.01
 
 TURN_MAX_S = 0.1
 """The longest allowed duration of one timed turn, in seconds of CPU time."""
+
+_SHARED_S = 10
+"""Scenarios without a threshold on their throughput share the yardstick's turns for this long."""
 
 _ROUNDS_SLOW = 6
 _TRIALS_MAX = 1 << 20
@@ -89,19 +93,20 @@ class Meter:
             self._trials = trials
         is_fast = self._trials > 1 or taken_s < TURN_MAX_S
         self._rounds = ROUNDS if is_fast else _ROUNDS_SLOW
-        self._reference = _reference_work()
-        self._repeats = max(1, round(TURN_S / max(_timed(self._reference), 1e-6)))
         self._ratios: list[float] = []
 
-    def measure(self, *, afresh: bool = False) -> Throughput:
+    def measure(self, *, afresh: bool = False, is_guarded: bool = True) -> Throughput:
         """Measure again, and return the throughput over all measurements so far.
 
-        If `afresh` is True, the earlier measurements are discarded first.
+        If `afresh` is True, the earlier measurements are discarded first. Unless a threshold
+        guards the throughput, recent turns of the yardstick are used again.
         """
         if afresh:
             self._ratios.clear()
-        for _ in range(self._rounds):
-            reference_s = sum(_timed(self._reference) for _ in range(self._repeats)) / self._repeats
+        turns_s: Iterable[float] = _yardstick_turns()
+        if not is_guarded:
+            turns_s = _shared_turns(time.monotonic() // _SHARED_S)
+        for reference_s in islice(turns_s, self._rounds):
             self._ratios.append(self._trials * reference_s / self._run(self._trials))
         self._worker = None  # Its buffers take megabytes, and each scenario keeps its meter.
         ratios = sorted(self._ratios)
@@ -117,6 +122,20 @@ class Meter:
         return run_interruptibly(
             lambda: _timed(lambda: worker.run(self._seed, 0, count)), worker.stop
         )
+
+
+def _yardstick_turns() -> Iterator[float]:
+    """Time a turn of the yardstick for each request, and yield the seconds of one compression."""
+    reference = _reference_work()
+    repeats = max(1, round(TURN_S / max(_timed(reference), 1e-6)))
+    while True:
+        yield sum(_timed(reference) for _ in range(repeats)) / repeats
+
+
+@lru_cache(maxsize=1)
+def _shared_turns(period: float) -> list[float]:
+    """Return the yardstick's turns for a `period`, which only identifies them in the cache."""
+    return list(islice(_yardstick_turns(), ROUNDS))
 
 
 def _timed(work: Callable[[], object]) -> float:

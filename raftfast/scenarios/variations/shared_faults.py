@@ -48,8 +48,11 @@ def has_lasting_fault(scenario: Scenario) -> bool:
 
 def without_fault(scenario: Scenario) -> Scenario:
     """Return the scenario without its built-in scenario and without scenario.time_unit_ms."""
+    layers = scenario.description.base
+    if not any(layer.fault or TIME_UNIT in layer.values for layer in layers):
+        return scenario
     kept = []
-    for layer in scenario.description.base:
+    for layer in layers:
         if not layer.fault:
             values = {key: value for key, value in layer.values.items() if key != TIME_UNIT}
             kept.append(replace(layer, values=values))

@@ -36,12 +36,14 @@ class Condition:
         column: The full name of the column.
         sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
         operand: The number to compare with, or a set of values if `sign` is "=", "==" or "!=".
+        verdicts: Whether each point passes, for the points whose stored values cannot decide that.
     """
 
     text: str
     column: str
     sign: str
     operand: Any
+    verdicts: Mapping[int, bool] | None = None
 
     @property
     def is_order(self) -> bool:
@@ -109,9 +111,17 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         is_range = shape and (shape.is_range or shape.is_distribution)
         with caller_origin("where").blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
+    elif name == "rough":
+        values = [_truth(value, text) for value in values]
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
     return Condition(text, name, sign, {comparable(value) for value in values})
+
+
+def _truth(written: str, text: str) -> bool:
+    if written not in ("true", "false"):
+        raise caller_origin("where").wrong(text, "rough must be compared with true or false")
+    return written == "true"
 
 
 def _has_sign(operand: str) -> bool:

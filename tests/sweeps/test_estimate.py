@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import itertools
+import math
 import random
 from types import SimpleNamespace
 
 import pytest
 
+from raftfast.cli.commands.sweep_progress import _Forecast
+from raftfast.cli.progress import Reporter
 from raftfast.runs import trial_time
 from raftfast.runs.trial_time import Timing
 from raftfast.sweeps import estimate
+from raftfast.sweeps.session import SweepProgress
 from raftfast.sweeps.specs.spec import Spec
 
 AXES = {
@@ -122,15 +126,34 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
     assert timing == (550, pytest.approx(5.5))
 
 
-@pytest.mark.parametrize(("workers", "seconds"), [(1, 1 + 4 * 2), (2, 1 + 2 * 2), (16, 1 + 2)])
-def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
+@pytest.mark.parametrize(
+    ("workers", "is_rough", "seconds"),
+    [(1, False, 4 * 2), (2, False, 2 * 2), (16, False, 2), (1, True, 1.5 * 4 * 2)],
+)
+def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, is_rough, seconds):
     timed = []
     monkeypatch.setattr(
-        "raftfast.sweeps.stall_metrics.measure_stalls", lambda *x: timed.append(x[2])
+        "raftfast.sweeps.stall_metrics.measure_stalls", lambda *x, **_: timed.append(x[2])
     )
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})
-    trials = estimate.TimeEstimate(1, True, list(range(12)))
-    assert estimate.with_stalls(trials, spec, 12, {}, workers)[:2] == (seconds, True)
+    work = estimate.StallWork({}, range(12), is_rough)
+    assert estimate.stall_time(spec, work, workers) == (seconds, True)
     assert len(set(timed)) == 2
+
+
+def test_the_time_left_includes_the_stalls(capsys):
+    now = [0.0]
+    reporter = Reporter(1000, clock=lambda: now[0])
+    time_left = SimpleNamespace(seconds=lambda *_: 0.0, relative_cost=lambda _: 1.0)
+    forecast = _Forecast(reporter, time_left, 1, math.inf, stalls_s=30, contenders_share=0.5)
+    forecast(SweepProgress(100, 0, 0, 0, 1000))
+    now[0] = 10
+    forecast(SweepProgress(100, 50, 0, 500, 500))
+    forecast(SweepProgress(100, 100, 0, 1000, stalled=(0, 100)))
+    now[0] = 20
+    forecast(SweepProgress(100, 100, 0, 1000, stalled=(50, 100)))
+    trials, stalls = capsys.readouterr().err.splitlines()
+    assert trials.endswith(", 40 s left")
+    assert stalls.endswith(", 20 s left")

@@ -23,12 +23,12 @@ def old_sweep(monkeypatch):
             earlier.setattr(meta_table, "_AGED_PREFIX", "unknown ")
             earlier.setattr(meta_table, "_RESTED_PREFIX", "also unknown ")
             earlier.setattr(stall_metrics, "file_contents", lambda _: {})
-            earlier.setattr(stall_metrics, "measure_stalls", lambda *_: [OLD] * 12)
+            earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
             raftfast.sweep(
                 preset, "old.db", vary={"nodes": [3]}, trials=5, stalls=stalls, **keys
             ).close()
 
-    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_: [NEW] * 12)
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [NEW] * 12)
     return write
 
 
@@ -87,9 +87,9 @@ def test_metrics_of_0_16_are_outdated_if_the_strategy_forgets_slowly(
 ):
     with monkeypatch.context() as earlier:
         earlier.setattr(meta_table, "_RESTED_PREFIX", "unknown ")
-        earlier.setattr(stall_metrics, "measure_stalls", lambda *_: [OLD] * 12)
+        earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
         vary = {"nodes": [3]}
         raftfast.sweep("paper", "a.db", vary=vary, trials=5, stalls=RARE, strategy=formula).close()
-    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_: [NEW] * 12)
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [NEW] * 12)
     assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
     assert state(raftfast.sweep("a.db")) == (NEW if is_outdated else OLD, False)

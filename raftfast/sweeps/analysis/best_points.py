@@ -349,7 +349,8 @@ def _extra_columns(
         names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
     else:
         names = [*filtered, *_default_columns(result.main_time)]
-    return list(dict.fromkeys(result.column(name) for name in names))
+    columns = list(dict.fromkeys(result.column(name) for name in names))
+    return columns + [name for name in result.table.flagged if name not in columns]
 
 
 def _default_columns(primary_metric: str) -> list[str]:

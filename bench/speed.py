@@ -2,9 +2,9 @@
 
     pip install simpy && python bench/speed.py --save
 
-prints a table. It writes the overview into docs/background/performance.md, with its plot, and the
-other rows into bench/RESULTS.md. It also updates the README's speeds. All programs take turns, as
-the speed of a machine drifts; the table has the medians. It needs a C compiler.
+prints a table. It writes the overview into docs/background/performance.md, and the other rows
+into bench/RESULTS.md. It also updates the README's speeds. All programs take turns, as the speed of
+a machine drifts; the table has the medians. It needs a C compiler.
 """
 
 from __future__ import annotations
@@ -28,13 +28,11 @@ from bench.suite import ETCD, MIXED_SWEEP, full_sizes
 from bench.workloads import MEASURED, Workload
 from raftfast import engine
 from raftfast._util.wording import amount
-from raftfast.output.plots.style import COLOURS, new_figure, style, write
 from raftfast.scenarios import preset
 
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
 RESULTS = BENCH / "RESULTS.md"
 README = BENCH.parent / "README.md"
-PLOT = DOCUMENT.parents[1] / "images" / "speed.svg"
 HEADLINE = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
@@ -158,25 +156,6 @@ def headline(seconds: Mapping[str, float]) -> str:
     return "\n".join(lines) + "\n"
 
 
-@style()
-def draw(rates: Mapping[str, float]) -> None:
-    """Draw how much one core simulates in a second."""
-    figure = new_figure("What one core simulates in a second", height_in=1 + 0.3 * len(rates))
-    axes = figure.subplots()
-    colours = [COLOURS[name.startswith("the same") and name != COMMAND] for name in rates]
-    bars = axes.barh(
-        [name.replace("`", "") for name in rates], rates.values(), color=colours, log=True
-    )
-    axes.bar_label(bars, [*map(amount, rates.values())], padding=3)
-    axes.set_xlim(1, 20 * max(rates.values()))
-    axes.set_xlabel(
-        "logarithmic scale; orange: other ways to simulate the first election", loc="right"
-    )
-    axes.tick_params(axis="x", which="both", length=0, labelbottom=False)
-    axes.grid(visible=False)
-    write(figure, PLOT)
-
-
 def _processor() -> str:
     """The name of the processor, if the system reports it."""
     facts = Path("/proc/cpuinfo")
@@ -208,8 +187,6 @@ def main() -> None:
         now = {name: gate.new.median_s(name) for name in chosen}
         README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
         save_tables(chosen, gate, options.rounds)
-        overview = [name for name in reversed(chosen) if subject_of(name) == "overview"]
-        draw({name: 1 / now[name] for name in overview if chosen[name].size > 1})
 
 
 if __name__ == "__main__":

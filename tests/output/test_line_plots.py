@@ -57,3 +57,25 @@ def test_lines_have_the_values_intervals_and_marks_of_the_filtered_points():
     assert [segment[0, 1] for segment in axes.collections[0].get_segments()] == lows
     marked = {line.get_color(): line.get_xydata().tolist() for line in axes.lines[2:]}
     assert marked == {COLOURS[1]: [points[0]], FAINT: [points[1]], INK: [points[5]]}
+
+
+@pytest.mark.parametrize("others", [{}, {"loss": [0, 0.01]}])
+def test_a_key_that_is_tied_to_x_does_not_prevent_lines(others):
+    tied = {"latency": ["1..2", "2..3", "3..4"], "nodes": [7, 3, 5]}
+    with raftfast.sweep({"zip": [tied], "sweep": others}, trials=20) as result:
+        axes = result.plot(x="nodes")
+        points = zip(result["nodes"], result["p99"], strict=True)
+        assert sorted(point for curve in curves(axes) for point in curve) == sorted(
+            map(list, points)
+        )
+    assert len(curves(axes)) == 1 + len(others)
+    assert axes.get_xlabel() == "nodes"
+    assert "horizontal axis: latency_ms" in " ".join(axes.figure.get_supxlabel().split())
+    pyplot.close("all")
+
+
+def test_no_line_joins_points_that_differ_only_in_a_tied_key():
+    tied = {"latency": [1, 2, 3], "nodes": [3, 3, 5]}
+    with raftfast.sweep({"zip": [tied], "sweep": {"loss": [0, 0.01]}}, trials=20) as result:
+        assert not curves(result.plot(x="nodes"))
+    pyplot.close("all")

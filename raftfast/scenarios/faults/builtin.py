@@ -85,9 +85,8 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
             name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}"
         )
     unit_ms = min(unit_ms, MS_MAX / 1000.0)
-    # Validation rejects a wrong number of places later.
-    if name == sites.SITE_LOSS and len(places) == cluster.nodes:
-        return _place_loss(cluster, places, unit_ms)
+    if name == sites.SITE_LOSS and places:
+        return _place_loss(cluster, sites.server_places(places, cluster.nodes), unit_ms)
     return _BUILTIN[name](cluster, unit_ms)
 
 

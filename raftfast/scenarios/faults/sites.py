@@ -1,8 +1,9 @@
-"""The place that the built-in scenario site-loss takes down, and the places needed for a quorum."""
+"""The places of the servers, the place that site-loss takes down, and those needed for a quorum."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import cycle, islice
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -14,6 +15,11 @@ SITE_LOSS = "site-loss"
 PLACES = "network.places"
 PLACE_KEYS = (PLACES, "network.matrix_ms", "network.matrix_rtt_ms", "network.latency_ms")
 """The keys that decide whether the servers have places, and which ones."""
+
+
+def server_places(places: Sequence[str], nodes: int) -> tuple[str, ...]:
+    """Return the place of each server. A list that is shorter than the cluster is repeated."""
+    return tuple(islice(cycle(places), nodes))
 
 
 def servers_in(place: str, cluster: Cluster, places: Sequence[str]) -> list[int]:

@@ -65,7 +65,7 @@ Places = Annotated[
     tuple[str, ...],
     Meta(
         min_length=1,
-        description='a list of names in the table, one for each server, such as ["eu", "eu", "us"]',
+        description='a list of names in the table, such as ["eu", "eu", "us"]',
     ),
 ]
 File = Annotated[str, Meta(min_length=1, description="the name of a file, a string")]

@@ -110,7 +110,7 @@ def test_servers_have_places_in_a_table_of_regions(tmp_path: Path) -> None:
     assert scenario.replace(**{"network.latency_ms": 3}).network.places is None
     for places, problem in (
         ('["Paris", "Tokio", "Rome"]', '"Tokio" is not in the table; did you mean "Tokyo"'),
-        ('["Paris", "Rome"]', "must have a place for each of 3 servers, not 2"),
+        ('["Paris", "Rome", "Rome", "Rome"]', "at most one place for each of 3 servers, not 4"),
     ):
         with pytest.raises(InputError, match=problem):
             Scenario.load(file(tmp_path, f"{three}network.places = {places}"))
@@ -429,7 +429,7 @@ def test_replace_does_not_read_files_again(tmp_path: Path) -> None:
     assert lossy.network.matrix == scenario.network.matrix
     with pytest.raises(InputError, match="no such file"):
         Scenario.from_dict(written, folder=tmp_path)
-    with pytest.raises(InputError, match=r"^replace: cluster.nodes: .* not 3$"):
+    with pytest.raises(InputError, match=r"^replace: cluster.nodes: .* not 3; if it has"):
         lossy.replace(**{"cluster.nodes": 5})
 
 

@@ -87,24 +87,34 @@ class Displayed:
 
     @converting_arguments
     def plot(
-        self, path: str | os.PathLike[str] | None = None, *, ax: Axes | None = None
+        self,
+        path: str | os.PathLike[str] | None = None,
+        *,
+        ax: Axes | None = None,
+        label: str | None = None,
+        color: Any = None,
     ) -> Axes | NDArray[np.object_]:
         """Draw the same plot as the `--plot` option of the command line.
 
         Args:
             path: A .svg, .png or .pdf file in which to save the plot.
             ax: The matplotlib axes to draw in, if the plot has a single panel. The plot then has
-                no caption, and a run has no second panel for its tail.
+                no caption, and a run has no second panel for its tail. Texts are shortened or left
+                out as the panel requires. If the axes already show a curve, the new curve takes the
+                next colour, and the limits cover both.
+            label: The name of the curve in the legend.
+            color: The matplotlib colour of the curve.
 
         Returns:
             The matplotlib axes, or an array of axes if the plot has several panels.
 
         Raises:
-            InputError: matplotlib is not installed, the file cannot be written, or `ax` is given
-                for a plot with several panels.
+            InputError: matplotlib is not installed, the file cannot be written, `ax` is given for a
+                plot with several panels, or `label` or `color` for a plot without a single curve.
         """
         extras.load("matplotlib.pyplot")
-        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self, path, ax)
+        viewer = Displayed.viewer()
+        axes: Axes | NDArray[np.object_] = viewer.plot(viewer.report(self), path, ax, label, color)
         return axes
 
     def to_pandas(self, *, drop_constant: bool = False) -> pd.DataFrame:

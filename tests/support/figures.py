@@ -16,7 +16,10 @@ Box = namedtuple("Box", "x0 y0 x1 y1")
 
 
 def assert_fits(figure):
-    """No texts overlap or leave the figure, and numeric axes have at least two labelled ticks."""
+    """No texts overlap or leave the figure, and numeric axes have at least two labelled ticks.
+
+    Returns the box of each text that was drawn.
+    """
     canvas, draw, drawn = FigureCanvasAgg(figure), Text.draw, {}
 
     def record(text, renderer):
@@ -48,3 +51,4 @@ def assert_fits(figure):
             labels = axis.get_majorticklabels()
             if labels and not isinstance(axis.get_major_locator(), FixedLocator):
                 assert len({x.get_text() for x in labels if x in drawn}) >= 2, axis.label
+    return drawn

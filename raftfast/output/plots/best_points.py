@@ -26,10 +26,12 @@ from .style import (
     new_figure,
     new_panels,
     plain_log_axis,
+    series_styles,
+    set_heading,
     style,
     with_unit,
 )
-from .sweep_columns import Dimension, value_label
+from .sweep_columns import Dimension, series_name, value_label
 from .tooltips import explain
 
 _ROWS_MAX = 40
@@ -77,7 +79,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     per = Dimension.of(ranking.per, [[]] * len(ranking.per))
     axes.set_ylabel(shorten(per.label, _LABEL_MAX))
     if ranking.settings:
-        axes.set_title(_names(ranking.settings), loc="right")
+        set_heading(axes, _names(ranking.settings), loc="right")
     known = np.flatnonzero(np.isfinite(values)).tolist()
     texts = [_tooltip(best[i], ranking, [ranking.by]) for i in known]
     explain(axes, values[known], places[known], texts)
@@ -97,7 +99,7 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
     if 0 < _LOG_RATIO / 4 * low.min() < high.max():
         plain_log_axis(axes)
     texts = [_region_label(group.region, ranking) for group in groups]
-    axes.set_title(f"best {_names(ranking.regions)}", loc="right")
+    set_heading(axes, f"best {_names(ranking.regions)}", loc="right")
     names = [_label(group.values, ranking.per) for group in groups]
     _label_rows(axes, names, texts)
     axes.set_xlabel(with_unit(key))
@@ -141,6 +143,12 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     if x.size > len(ranking.rows):
         facts += "; grey: nearby dominated points"
     figure = new_figure(title, facts)
+    groups = [group for group in ranking.groups if group.rows]
+    labels = [series_name(result.spec, ranking.by, ranking.where)]
+    if len(groups) > 1:
+        labels = [_label(group.values, ranking.per) for group in groups]
+    prefix = f"{_names(ranking.per)} = " if len(groups) > 1 else ""
+    looks = series_styles([prefix + label for label in labels])
     axes = new_panels(figure)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
     rows = ranking.rows
@@ -148,17 +156,15 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     if len(rows) > 1:
         keys = [key for key in keys if any(row[key] != rows[0][key] for row in rows)]
         _zoom(axes, *(_numbers(rows, name) for name in names))
-    groups = [group for group in ranking.groups if group.rows]
-    for i, group in enumerate(groups):
+    for group, label, look in zip(groups, labels, looks, strict=False):
         x, y = (_numbers(group.rows, name) for name in names)
-        label = _label(group.values, ranking.per)
-        colour = COLOURS[i % len(COLOURS)]
-        axes.plot(x, y, "o-", color=colour, linewidth=1, drawstyle="steps-post", label=label)
+        look.setdefault("label", label if ranking.per else None)
+        axes.plot(x, y, "o-", linewidth=1, drawstyle="steps-post", **look)
         explain(axes, x, y, [_tooltip(row, ranking, names) for row in group.rows])
         if len(groups) == 1:
             _label_points(axes, x, y, [_label(row, keys) for row in group.rows])
     if len(groups) == 1:
-        axes.set_title(f"labels: {_names(keys)}" if keys else "")
+        set_heading(axes, f"labels: {_names(keys)}" if keys else "")
     elif 0 < len(groups) <= len(COLOURS):
         axes.legend(title=_names(ranking.per))
     axes.set_xlabel(metric_name(names[0]))

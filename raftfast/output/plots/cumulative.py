@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.wording import number
+from raftfast._util.wording import counted, number
 from raftfast.runs.result import Result
 from raftfast.statistics.censoring import limit_ms
 from raftfast.statistics.estimate import Estimate
@@ -17,13 +17,14 @@ from raftfast.statistics.quantiles import Sample
 from raftfast.statistics.summary import wilson
 from .style import (
     FAINT,
+    FINDING,
     INK,
     draw_interval,
     has_given_axes,
-    line_style,
     new_figure,
     new_panels,
     plain_log_axis,
+    series_styles,
     style,
 )
 from .tooltips import explain
@@ -58,9 +59,9 @@ def column_sample(result: Result, column: str) -> Sample:
             times[ranks <= ended.size] = ended.ordered().pick(ranks[ranks <= ended.size])
         return Sample.of(times, limit_ms(column, result.scenario.stop))
     times = result.samples[column]
-    counted = ~np.isnan(times) | (result.samples["censored"] > 0)
-    if counted.any():
-        times = times[counted]
+    is_counted = ~np.isnan(times) | (result.samples["censored"] > 0)
+    if is_counted.any():
+        times = times[is_counted]
     return Sample.of(times, limit_ms(column, result.scenario.stop))
 
 
@@ -93,10 +94,14 @@ def set_axes(
     kinds = {result.scenario.scenario.kind for result in results}
     if column == "election_ms" and kinds == {"leader-crash"}:
         what = "from the crash to a new leader"
-    counted = "trials" if results else "elections"
-    scale = ", logarithmic" if axes.get_xscale() == "log" else ""
-    axes.set_xlabel(f"time {what} (ms{scale})")
-    axes.set_ylabel(f"fraction of {counted} (%)")
+    noun = "trials" if results else "elections"
+    axes.set_xlabel(f"time {what} (ms{scale_note(axes)})")
+    axes.set_ylabel(f"fraction of {noun} (%)")
+
+
+def scale_note(axes: Axes) -> str:
+    """Name a logarithmic scale, except in the caller's axes, whose scale may still change."""
+    return ", logarithmic" if axes.get_xscale() == "log" and not has_given_axes() else ""
 
 
 def _end_ms(sample: Sample) -> float:
@@ -122,6 +127,10 @@ def draw_curve(
         high = min(high, sample.limit)
     spaced = np.geomspace if axes.get_xscale() == "log" else np.linspace
     times = spaced(low, high, _POSITIONS)
+    if has_given_axes():
+        # A further plot may widen the axis, so the curve continues to the longest time.
+        longest = sample.ascending[: sample.seen].max(initial=high)
+        times = np.append(times, np.linspace(high, longest, _POSITIONS)[1:])
     counts = np.searchsorted(sample.ascending, times, side="right")
     fraction, lower, upper = (100 * part for part in wilson(counts, sample.size))
     axes.fill_between(times, lower, upper, color=style["color"], alpha=shade, lw=0)
@@ -147,13 +156,16 @@ def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
             write_beside(axes, limit, 100, f"trials end {end}", f"{missing} % were still electing")
 
 
-def mark_quantile(axes: Axes, estimate: Estimate, fraction: float, label: str) -> None:
+def mark_quantile(axes: Axes, estimate: Estimate, fraction: float, label: str, colour: str) -> None:
     """Mark and label a quantile and its interval. Nothing is drawn if the quantile is 0, or if
     there are too few trials for an interval."""
     value = estimate.value
     interval = estimate.low, estimate.high
     if value and None not in interval:
-        draw_interval(axes, 100 * fraction, value, interval, color=INK)
+        draw_interval(axes, 100 * fraction, value, interval, color=colour)
+        if has_given_axes():
+            write_beside(axes, value, 100 * fraction, label, f"{number(value)} ms")
+            return
         between = " to ".join(number(end) for end in interval if end is not None)
         first = f"{label} {number(value)} ms"
         write_beside(axes, value, 100 * fraction, first, f"with 95 % confidence, {between}")
@@ -164,6 +176,9 @@ def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> Non
     curve."""
     background = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 1}
     how: dict[str, Any] = {"textcoords": "offset points", "va": "top", "bbox": background}
+    if has_given_axes():  # A single note is shown or hidden as a whole.
+        axes.annotate(f"{first}\n{second}", (x, y), (6, -5), fontsize=9, label=FINDING, **how)
+        return
     axes.annotate(first, (x, y), (8, -5), weight="bold", **how)
     axes.annotate(second, (x, y), (8, -19), color=FAINT, fontsize=9, **how)
 
@@ -175,6 +190,8 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     `title` and `facts` are passed to `new_figure`.
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", 6.8)
+    servers = counted(result.scenario.cluster.nodes, "server")
+    (look,) = series_styles([", ".join(filter(None, [result.scenario.name, servers]))])
     if has_given_axes():
         axes = new_panels(figure)
         below = None
@@ -183,21 +200,22 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     column = result.scenario.stop.main_time
     sample = column_sample(result, column)
     set_axes(axes, [sample], [result])
-    draw_curve(axes, sample, **line_style(0))
+    draw_curve(axes, sample, **look)
+    colour = look["color"] if has_given_axes() else INK
     within = "at most" if column == "unavailable_ms" else "within"
-    mark_quantile(axes, result.estimate(f"{column}.p50"), 0.5, f"half {within}")
-    mark_quantile(axes, result.estimate(f"{column}.p99"), 0.99, f"99 % {within}")
+    mark_quantile(axes, result.estimate(f"{column}.p50"), 0.5, f"half {within}", colour)
+    mark_quantile(axes, result.estimate(f"{column}.p99"), 0.99, f"99 % {within}", colour)
     mark_limits(axes, [sample])
     if result.scenario.scenario.kind == "steady":
         always = 100 * float((sample.ascending == 0).mean())
         write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
     if below is not None:
         below.set_label("<tail>")  # `Result.plot` returns only the main axes.
-        _draw_tail(below, result, column)
+        _draw_tail(below, result, column, look["color"])
     return figure
 
 
-def _draw_tail(axes: Axes, result: Result, column: str) -> None:
+def _draw_tail(axes: Axes, result: Result, column: str, colour: str) -> None:
     """Draw the fraction of slower trials on a logarithmic axis, up to the slowest trial."""
     ended, censored = result.histograms().both(column)
     parts = [part.ordered() for part in (ended, censored) if part.size]
@@ -218,8 +236,8 @@ def _draw_tail(axes: Axes, result: Result, column: str) -> None:
     fraction, lower, upper = (100 * part for part in wilson(slower, size))
     plain_log_axis(axes, is_vertical=True)
     axes.set_ylim(30 / size, 150)
-    axes.fill_between(times, lower, upper, color=line_style(0)["color"], alpha=0.25, lw=0)
-    axes.plot(times, np.where(slower, fraction, np.nan), **line_style(0))
+    axes.fill_between(times, lower, upper, color=colour, alpha=0.25, lw=0)
+    axes.plot(times, np.where(slower, fraction, np.nan), color=colour)
     axes.set_xlabel("time (ms)")
     axes.set_ylabel("slower trials (%, logarithmic)")
     shown = np.flatnonzero(slower)[::10]

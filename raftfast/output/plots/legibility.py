@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from matplotlib.axes import Axes
 from matplotlib.axis import Axis
 from matplotlib.figure import Figure
 from matplotlib.font_manager import FontProperties
@@ -48,8 +49,11 @@ def plain_log_ticks(axis: Axis) -> None:
     axis.set_major_formatter(FuncFormatter(lambda tick, _: f"{tick:.10f}".rstrip("0").rstrip(".")))
 
 
-def wrap(text: Text, width_in: float) -> None:
-    """Break a text into lines of at most this width. matplotlib's own wrapping leaves no margin."""
+def wrap(text: Text, width_in: float) -> float:
+    """Break a text into lines of at most this width, and return the width of its longest word.
+
+    matplotlib's own wrapping leaves no margin.
+    """
     font = text.get_fontproperties()
     words = split_at_breaks(text.get_text())
     with warnings.catch_warnings():
@@ -66,6 +70,7 @@ def wrap(text: Text, width_in: float) -> None:
             lines.append(word)
             line_pt = widths_pt[word]
     text.set_text("\n".join(lines))
+    return max(widths_pt.values()) / 72
 
 
 def _width_pt(text: str, font: FontProperties) -> float:
@@ -78,30 +83,38 @@ class LegibleLayout(ConstrainedLayoutEngine):
 
     def execute(self, fig: Figure) -> Any:
         layout = super().execute(fig)
-        gap = _GAP_PT * fig.dpi / 72
         for axes in fig.axes:
-            if not (axes.get_visible() and axes.axison):
-                continue
-            taken = [*_thinned(axes.xaxis, gap), *_thinned(axes.yaxis, 0)]
-            legend = axes.get_legend()
-            fixed = [axes.xaxis.label, axes.yaxis.label]
-            if legend:
-                fixed += legend.texts
-            taken += (text.get_window_extent() for text in fixed if text.get_text())
-            # Place bold texts first, because they state the findings.
-            for text in sorted(axes.texts, key=lambda text: text.get_fontweight() != "bold"):
-                if isinstance(text, Annotation) and text.arrow_patch is None and text.get_text():
-                    _place(text, taken, fig.bbox)
+            if axes.get_visible() and axes.axison:
+                notes = [text for text in axes.texts if isinstance(text, Annotation)]
+                keep_apart(axes, notes, fig.bbox)
         return layout
 
 
-def _thinned(axis: Axis, gap: float) -> Iterator[Bbox]:
+def keep_apart(axes: Axes, notes: Sequence[Text], bounds: BboxBase, renderer: Any = None) -> None:
+    """Hide crowded labels of ticks, and move or hide the notes that have no room in the bounds."""
+    gap = _GAP_PT * axes.figure.dpi / 72
+    taken = [*_thinned(axes.xaxis, gap, renderer), *_thinned(axes.yaxis, 0, renderer)]
+    legend = axes.get_legend()
+    fixed = [axes.xaxis.label, axes.yaxis.label]
+    if legend:
+        frame = legend.get_window_extent(renderer)  # This also computes the positions of its texts.
+        if legend.get_frame_on():
+            taken.append(frame)
+        fixed += legend.texts
+    taken += (text.get_window_extent(renderer) for text in fixed if text.get_text())
+    # Place bold texts first, because they state the findings.
+    for text in sorted(notes, key=lambda text: text.get_fontweight() != "bold"):
+        if getattr(text, "arrow_patch", None) is None and text.get_text():
+            _place(text, taken, bounds, renderer)
+
+
+def _thinned(axis: Axis, gap: float, renderer: Any) -> Iterator[Bbox]:
     """Hide the labels of ticks that touch the previous label, and yield the boxes of the others."""
     low, high = sorted(axis.get_view_interval())
     last = None
     for place, label in zip(axis.get_majorticklocs(), axis.get_majorticklabels(), strict=False):
         if low <= place <= high and label.get_text():
-            box = label.get_window_extent()
+            box = label.get_window_extent(renderer)
             is_crowded = last is not None and _touches(label, box, last, gap)
             # An invisible label would be missing from the list when the figure is drawn again.
             label.set_alpha(0 if is_crowded else None)
@@ -119,16 +132,18 @@ def _touches(label: Text, box: Bbox, previous: Bbox, gap: float) -> bool:
     return bool(distance < line_height + gap / 2)
 
 
-def _place(text: Annotation, taken: list[Bbox], figure: BboxBase) -> None:
+def _place(text: Text, taken: list[Bbox], bounds: BboxBase, renderer: Any) -> None:
     """Leave a text in place if it fits. Otherwise mirror it around its point, or hide it."""
     for _ in range(2):
-        text.get_window_extent()  # This computes the position.
-        box = Text.get_window_extent(text)
-        is_inside = figure.x0 <= box.x0 and box.x1 <= figure.x1 and box.y0 >= figure.y0
+        text.get_window_extent(renderer)  # This computes the position.
+        box = Text.get_window_extent(text, renderer)
+        is_inside = bounds.contains(*box.p0) and bounds.contains(*box.p1)
         if is_inside and not box.padded(-0.5).count_overlaps(taken):
             taken.append(box)
             return
-        if text.anncoords != "offset points" or text.get_horizontalalignment() == "center":
+        if not isinstance(text, Annotation) or text.anncoords != "offset points":
+            break
+        if text.get_horizontalalignment() == "center":
             break
         text.xyann = -text.xyann[0], text.xyann[1]
         text.set_horizontalalignment("left" if text.xyann[0] > 0 else "right")

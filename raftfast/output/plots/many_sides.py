@@ -22,6 +22,7 @@ from .style import (
     new_grid,
     new_panels,
     plain_log_axis,
+    set_heading,
     style,
 )
 from .tooltips import explain
@@ -106,7 +107,7 @@ def draw_many_sides(
         panels = [figure.add_subplot(grid[0, column]) for column in range(len(metrics))]
     is_logarithmic = _is_logarithmic([_drawn_values(shown, metric) for metric in metrics])
     for axes, metric in zip(panels, metrics, strict=True):
-        axes.set_title(name_of(metric))
+        set_heading(axes, name_of(metric))
         _set_scale(axes, _drawn_values(shown, metric), is_logarithmic)
         _draw_panel(axes, shown, metric, styles)
     _label_rows(panels[0], names, heading)

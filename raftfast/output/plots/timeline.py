@@ -119,10 +119,10 @@ def draw_timeline(transcript: Transcript) -> Figure:
         part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
     figure = new_figure(shown.finding, transcript.heading + part, height_in)
     if has_given_axes():
-        axes = new_panels(figure)
-        below = axes.inset_axes((0, -0.25, 1, 0.001))
+        axes = below = new_panels(figure)
     else:
         axes, below = new_panels(figure, 2, height_ratios=(1, 0.001))
+        below.axis("off")
     axes.set_xlim(0, 1)
     axes.set_ylim(shown.servers - 0.7, -0.6)
     axes.grid(False)
@@ -130,7 +130,8 @@ def draw_timeline(transcript: Transcript) -> Figure:
     axes.tick_params(axis="y", length=0)
     axes.spines.left.set_visible(False)
     _draw_times(axes, axis)
-    _draw_captions(axes, captions, lines)
+    if not has_given_axes():  # The captions need the full width, and the room of the title.
+        _draw_captions(axes, captions, lines)
     _draw_timers(axes, shown.timers, axis)
     _draw_stretches(axes, shown.troubles, _DISRUPTIONS, _TROUBLE_HEIGHT, axis)
     _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, axis)
@@ -141,7 +142,6 @@ def draw_timeline(transcript: Transcript) -> Figure:
     ]
     _draw_messages(axes, [message for message in messages if axis.shows(message.from_ms)], axis)
     _explain_events(axes, transcript, axis)
-    below.axis("off")
     handles, labels = axes.get_legend_handles_labels()
     handles_by_label = dict(zip(labels, handles, strict=True))
     below.legend(

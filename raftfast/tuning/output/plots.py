@@ -9,9 +9,12 @@ from raftfast._util.units import DAY_S
 from raftfast.output.plots.style import (
     COLOURS,
     FAINT,
+    has_given_axes,
     new_figure,
     new_panels,
     plain_log_axis,
+    series_styles,
+    set_heading,
     style,
     with_unit,
 )
@@ -53,13 +56,16 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     if lowest <= RATE_MIN:
         facts += RATE_MIN_NOTE
     figure = new_figure(title, ". ".join([facts, *describe_cause(advice)]))
+    (look,) = series_styles([advice.preset])
+    # In the caller's axes, a second colour could belong to another series.
+    best_colour = look["color"] if has_given_axes() else COLOURS[1]
     axes = new_panels(figure)
     plain_log_axis(axes)
-    axes.plot(x[:observed_count], y[:observed_count], color=COLOURS[0])
+    axes.plot(x[:observed_count], y[:observed_count], **look)
     axes.plot(
         x[max(0, observed_count - 1) :],
         y[max(0, observed_count - 1) :],
-        color=COLOURS[0],
+        color=look["color"],
         linestyle="--",
     )
     if is_failover:
@@ -76,13 +82,13 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         )
     if advice.counted_per_month:
         low, high = (max(RATE_MIN, end) for end in advice.counted_per_month)
-        axes.hlines(downtime_s(advice.best), low, high, COLOURS[1], linewidth=1)
+        axes.hlines(downtime_s(advice.best), low, high, best_colour, linewidth=1)
     for option, needless, option_downtime_s in zip(options, x, y, strict=True):
         is_best = option.settings == advice.best.settings
         marks = _marks(advice, option)
         label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""
-        colour = COLOURS[1] if is_best else COLOURS[0]
+        colour = best_colour if is_best else look["color"]
         axes.plot(
             needless, option_downtime_s, marker="o", markersize=8 if is_best else 5, color=colour
         )
@@ -102,7 +108,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     ]
     explain(axes, x, y, texts)
     axes.margins(x=0.2)
-    axes.set_title(f"Labels: {', '.join(map(with_unit, advice.varied))}")
+    set_heading(axes, f"Labels: {', '.join(map(with_unit, advice.varied))}")
     axes.set_xlabel("needless elections a month")
     failover_label = "average time to replace a leader (s)"
     axes.set_ylabel(failover_label if is_failover else "time without a leader (s a month)")
@@ -142,7 +148,8 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
     axes = new_panels(figure)
     days = [at_s / DAY_S for spans in rows.values() for span in spans for at_s in span]
     if not days:
-        axes.set(xticks=[], yticks=[], title="The data show no event with a known time")
+        axes.set(xticks=[], yticks=[])
+        set_heading(axes, "The data show no event with a known time")
         return figure
     axes.xaxis_date("UTC")
     axes.xaxis.set_major_formatter(ConciseDateFormatter(axes.xaxis.get_major_locator()))  # type: ignore[no-untyped-call]

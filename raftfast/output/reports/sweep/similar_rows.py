@@ -63,4 +63,5 @@ class SimilarRows:
         recommendation = self._recommendation
         others = [key for key in recommendation.choices if key not in keys]
         numbers = combination_numbers(recommendation.spec, others)
-        return numbers[recommendation.points.max(axis=1)]
+        groups: Ints = numbers[recommendation.points.max(axis=1)]
+        return groups

@@ -3,7 +3,9 @@
 import pytest
 
 from raftfast import InputError, Scenario
+from raftfast.readers import fio
 from raftfast.readers.fio import as_samples, sync_percentiles
+from raftfast.readers.reading import Reading
 from raftfast.scenarios.values.distributions import fraction_above
 
 TEXT = "sync percentiles (usec):\n | 50.00th=[ 4000], 99.00th=[35000]\n"
@@ -51,6 +53,7 @@ def test_only_the_slowest_sample_takes_the_maximum(text):
     [
         f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,4000000,0,2000000",
         f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,2000000,0,0",
+        f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,8000000,0,0 short=2000000,0,0",
         JSON.replace('"percentile"', '"max": 1800000000, "N": 2000000, "percentile"'),
     ],
 )
@@ -65,3 +68,14 @@ def test_the_maximum_is_as_rare_as_in_a_long_benchmark(text, tmp_path):
 def test_a_maximum_within_the_rounding_of_percentiles_changes_nothing(max_us):
     text = f"sync (usec): min=420, max={max_us}, avg=5\n" + TEXT
     assert sync_percentiles(text, "fio") == sync_percentiles(TEXT, "fio")
+
+
+@pytest.mark.parametrize(
+    ("counts", "is_assumed"),
+    [("0,900,0,0 short=0,0,0,0", True), ("0,900,0,0 short=90,0,0,0", False), ("0,900,0,90", False)],
+)
+def test_a_missing_number_of_syncs_is_reported(counts, is_assumed, monkeypatch):
+    readings: list[Reading] = []
+    monkeypatch.setattr(fio, "announce", readings.append)
+    sync_percentiles(f"{TEXT} issued rwts: total={counts}", "fio")
+    assert ("one sync for each write is assumed" in str(readings[0])) == is_assumed

@@ -5,9 +5,11 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Literal
+
+from raftfast.readers import fio
 
 Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "quorum", "error", "unknown"]
 FIRST_TERM = 2
@@ -183,6 +185,15 @@ class Histogram:
     limits_ms: tuple[float, ...]
     """The upper limit of each bucket in ms, in ascending order. The last limit is infinite."""
     counts: tuple[int, ...]
+    longest_share: float | None = None
+    """The frequency of the longest duration, if the last count overstates it."""
+
+    @classmethod
+    def of_fio(cls, text: str, source: str) -> Histogram:
+        """Build a histogram from the syncs in fio's output."""
+        percentiles = fio.sync_percentiles(text, source)
+        share = fio.maximum_fraction(text, percentiles)
+        return replace(cls.of_percentiles(percentiles), longest_share=share)
 
     @classmethod
     def of_percentiles(cls, percentiles: Sequence[tuple[float, float]]) -> Histogram:

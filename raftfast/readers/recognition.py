@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
@@ -13,6 +13,7 @@ from .benchmarks import formats as benchmarks
 from .benchmarks.go import read_go_events
 from .benchmarks.tool_output import Output
 from .tables.json_tables import decode, json_tables
+from .tables.markdown import has_markdown_table, markdown_tables
 from .tables.text_tables import TextTable, split_table
 from .tables.workbooks import is_workbook, sheets
 from .text_files import TextFile, load, locate
@@ -58,7 +59,7 @@ def read_contents(
     file = load(file)
     if events := read_go_events(file):
         return events
-    if decoded := decode(file):
+    if decoded := _decode_unless_markdown(file):
         document, cut_off = decoded
         _reject_report(file, document if isinstance(document, dict) else ())
         contents = benchmarks.read_json_output(file, document) or json_tables(file, document)
@@ -66,7 +67,20 @@ def read_contents(
             part.left_out["incomplete line"] += cut_off
         return contents
     _reject_report(file, re.findall(r"\w+", "".join(file.lines[:1])[:_HEADER_MAX]))
-    return benchmarks.read_text_output(file) or [split_table(file, spaces=spaces)]
+    if output := benchmarks.read_text_output(file):
+        return output
+    if has_markdown_table(file):
+        return markdown_tables(file, spaces=spaces)
+    return [split_table(file, spaces=spaces)]
+
+
+def _decode_unless_markdown(file: TextFile) -> tuple[Any, list[str]] | None:
+    try:
+        return decode(file)
+    except InputError:
+        if has_markdown_table(file):
+            return None  # A report may begin with its configuration, or with a template's tag.
+        raise
 
 
 def _reject_report(file: TextFile, names: Iterable[str]) -> None:

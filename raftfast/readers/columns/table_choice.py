@@ -12,7 +12,12 @@ from raftfast._util.command_lines import quoted
 from raftfast._util.error_messages import listed
 from raftfast.errors import InputError, Notice
 from raftfast.readers.recognition import read_each_table
-from raftfast.readers.tables.cells import is_definite_rate, may_be_time
+from raftfast.readers.tables.cells import (
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    is_definite_rate,
+    may_be_time,
+)
 from raftfast.readers.tables.json_tables import LIST, joined_lists
 from raftfast.readers.tables.text_tables import Row, TextTable
 from .headings import (
@@ -116,6 +121,8 @@ def _strip_table_name(table: TextTable, wanted: Wanted) -> Wanted | None:
 def _single_choice(
     columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
 ) -> tuple[TextTable, ChosenColumn]:
+    if len(columns) > 1:
+        columns = [pair for pair in columns if not _has_only_statistics(pair[0])] or columns
     columns = [(table, column) for table, column in columns if column.is_named] or columns
     columns = [pair for pair in columns if not may_be_time(pair[1].name)] or columns
     if len(columns) > 1:
@@ -123,6 +130,12 @@ def _single_choice(
         problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
         raise columns[0][0].file.fail(problem)
     return columns[0]
+
+
+def _has_only_statistics(table: TextTable) -> bool:
+    """Return whether each row has a label such as "Mean" or "Max", and so summarises a table."""
+    labels = (row.cell(0) for row in table.rows)
+    return all(STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label) for label in labels)
 
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:

@@ -222,7 +222,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     table = TextTable(file, [])
     lines: list[tuple[int, str]] = []
     separators = _SEPARATORS
-    is_markdown = any(map(_is_markdown_line, file.lines))
+    is_markdown = any(map(is_markdown_line, file.lines))
     for number, line in enumerate(_normalised_lines(file), 1):
         if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
             separators = match[1] if match[1] not in '"\r\n' else separators
@@ -234,7 +234,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
             if start == 0 and is_markdown:
                 table.sections[number] = comment
             line = line[:start]  # noqa: PLW2901
-        if line.strip() and not _is_markdown_line(line):
+        if line.strip() and not is_markdown_line(line):
             lines.append((number, line))
     if not lines:
         raise file.fail("has comments but no numbers")
@@ -283,7 +283,7 @@ def _normalised_lines(file: TextFile) -> Sequence[str]:
     return text.translate(_BOX).split("\n") if any(map(text.__contains__, "│┃║")) else file.lines
 
 
-def _is_markdown_line(line: str) -> bool:
+def is_markdown_line(line: str) -> bool:
     """Return whether a line is a Markdown code fence or the rule below a header row."""
     return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
 

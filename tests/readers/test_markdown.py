@@ -1,0 +1,81 @@
+"""Each table of a Markdown report is a table of its own, whatever stands around it."""
+
+import pytest
+
+from raftfast import InputError, Notice, Scenario
+from raftfast._util.error_messages import Origin
+from raftfast.readers.columns.headings import ELECTIONS, Wanted
+from raftfast.readers.elections import read_elections
+
+TIMES_MS = [182, 151, 207, 166, 143, 298]
+ROWS = [f"| {run} | {time_ms} |" for run, time_ms in enumerate(TIMES_MS, 1)]
+FAILOVERS = "\n".join(["| run | failover_ms |", "|--:|--:|", *ROWS])
+NEIGHBOURS = {
+    "wider table": "| Clients | Ops | p50 | p99 |\n|---|---|---|---|\n| 1 | 310 | 9 ms | 12 ms |",
+    "table of the same width": "| Setting | Value |\n|---|---|\n| nodes | 3 |\n| clients | 8 |",
+    "table without outer bars": "OS | Cores | Disk\n---|---|---\nLinux | 8 | SSD",
+    "summary": "| statistic | failover_ms |\n|---|---|\n| Mean | 191 |\n| Max | 298 |",
+    "JSON": '```json\n{\n  "nodes": 3,\n  "clients": [1, 8]\n}\n```',
+    "attribute": "{: .no_toc }",
+    "shortcode": "{{< toc >}}",
+    "prose": "We ran 3 servers, 8 clients, and one monitor.\n" * 20,
+}
+
+
+def read(folder, *parts, column=None):
+    path = folder / "report.md"
+    path.write_text("\n\n".join(parts), "utf-8")
+    (times,) = read_elections(str(path), Origin(None), Wanted(ELECTIONS, column)).values()
+    return list(times.times_ms)
+
+
+@pytest.mark.parametrize("titles", [("", ""), ("## First", "## Second")])
+@pytest.mark.parametrize("neighbour", NEIGHBOURS)
+def test_the_table_of_times_is_found_before_and_after_other_parts(tmp_path, neighbour, titles):
+    other = NEIGHBOURS[neighbour]
+    first, second = titles
+    assert read(tmp_path, first, other, second, FAILOVERS) == TIMES_MS
+    assert read(tmp_path, first, FAILOVERS, second, other) == TIMES_MS
+
+
+def test_a_table_is_chosen_by_its_title_or_by_a_column(tmp_path):
+    slow = "| trial | election_ms |\n|---|---|\n| 1 | 900 |\n| 2 | 950 |"
+    parts = "## Fast", FAILOVERS, "## Slow", slow
+    with pytest.raises(InputError, match=r"has several tables; .*: Fast, Slow"):
+        read(tmp_path, *parts)
+    assert read(tmp_path, *parts, column="Fast") == TIMES_MS
+    assert read(tmp_path, *parts, column="election_ms") == [900, 950]
+
+
+def test_the_text_of_a_section_applies_only_to_its_own_table(tmp_path):
+    unitless = FAILOVERS.replace("failover_ms", "failover")
+    other = NEIGHBOURS["wider table"]
+    unit = "All times are in microseconds."
+    assert read(tmp_path, "## A", unit, other, "Failed: 2", "## B", unitless) == TIMES_MS
+    assert read(tmp_path, "## A", other, "## B", unit, unitless.replace("182", "182000"))[0] == 182
+    with pytest.warns(Notice, match="may count failed elections"):
+        read(tmp_path, "## A", other, "## B", unitless, "Failed: 1")
+
+
+def test_rows_below_a_comment_or_a_rule_continue_their_table(tmp_path):
+    with pytest.warns(Notice, match="different titles are pooled"):
+        assert read(tmp_path, FAILOVERS, "# after lunch", "| 7 | 190 |")[-1] == 190
+    assert read(tmp_path, f"{FAILOVERS}\n|---|---|\n| 7 | 190 |")[-1] == 190
+
+
+def test_an_error_names_the_line_in_the_file(tmp_path):
+    with pytest.raises(InputError, match="line 7: "):
+        read(tmp_path, NEIGHBOURS["wider table"], FAILOVERS.replace("182", "-182"))
+
+
+def test_broken_json_without_a_table_is_still_called_json(tmp_path):
+    with pytest.raises(InputError, match="is not valid JSON"):
+        read(tmp_path, '{"failover_ms": [182, 151')
+
+
+def test_latencies_are_found_in_a_report(tmp_path):
+    path = tmp_path / "report.md"
+    latencies = FAILOVERS.replace("failover_ms", "one_way_ms")
+    path.write_text(f"{NEIGHBOURS['wider table']}\n\n{latencies}", "utf-8")
+    scenario = Scenario.of("paper", latency={"samples": path})
+    assert list(scenario.network.latency_ms.values_ms) == TIMES_MS

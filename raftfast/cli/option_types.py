@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -142,17 +143,25 @@ def percentage(text: str) -> float:
 
 
 def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
-    """Parse a range of times, or a distribution such as {lognormal=[150,0.8]}."""
-    if not text.lstrip().startswith("{"):
-        return lengths_ms(text)
+    """Parse a range of times, a distribution such as {lognormal=[150,0.8]}, or a file's name."""
+    is_distribution = text.lstrip().startswith("{")
+    if not is_distribution:
+        try:
+            return lengths_ms(text)
+        except click.BadParameter:
+            has_suffix = Path(text).suffix[1:].isalpha() and ".." not in Path(text).name
+            if not (has_suffix or os.path.isfile(text)):
+                raise
     from raftfast._util.error_messages import Origin
     from raftfast.scenarios.loading.layers import from_overrides
     from raftfast.scenarios.values.distributions import parse as parse_distribution
 
     try:
-        (layer,) = from_overrides([f"{_TIME_DISTRIBUTION_KEY}={text}"])
-        table: Any = layer.values[_TIME_DISTRIBUTION_KEY]
-        parse_distribution(table, Origin(None), Path())
+        table: Any = {"samples": text}
+        if is_distribution:
+            (layer,) = from_overrides([f"{_TIME_DISTRIBUTION_KEY}={text}"])
+            table = layer.values[_TIME_DISTRIBUTION_KEY]
+        parse_distribution(table, Origin("stall_ms"), Path())
     except InputError as error:
         raise click.BadParameter(f"{text!r}: {error.problem}") from None
     return dict(table)

@@ -152,7 +152,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     cells = _cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
-        raise table.file.fail("the latency is missing", rows[0].line)
+        raise table.file.fail("the time is missing", rows[0].line)
     all_cells = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=all_cells)

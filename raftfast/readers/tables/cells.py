@@ -419,7 +419,7 @@ class TimeReader:
     def check_latencies(self, latencies_ms: Sequence[float]) -> None:
         """Raise InputError if latencies without a unit are too large to be milliseconds."""
         if not self.has_units and latencies_ms and min(latencies_ms) > _LATENCY_MAX_MS:
-            problem = "the latencies look like microseconds; name their unit in a heading"
+            problem = "the times look like microseconds; name their unit in a heading"
             raise self._file.fail(f"{problem}, such as RTT (us) or RTT (ms)")
 
     def required_ms(self, cell: str, line: int, where: str = "") -> float:

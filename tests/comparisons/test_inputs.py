@@ -23,7 +23,7 @@ from raftfast.scenarios.strategies.named_strategies import all_strategies
 @pytest.fixture(autouse=True)
 def files(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: [])
     for name, ms in (("a.csv", 200), ("b.csv", 400)):
         rows = (f"{3 + i % 2 * 2},{ms + i % 2 * 90 + i},{'xy'[i > 37]}\n" for i in range(40))
         Path(name).write_text("nodes,took,mark\n" + "".join(rows), "utf-8")

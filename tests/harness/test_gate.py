@@ -198,14 +198,14 @@ def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_d
     ],
 )
 def test_the_simulator_repeats_the_network_and_the_fault(monkeypatch, method, low_ms, high_ms):
-    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: [])
     variant("real", method=method)
     fit = json.loads(said("compare", "etcd-3.5", "real.csv", "-n200", "--json")[1])
     assert low_ms < fit["quantiles"][1]["simulated"] < high_ms
 
 
 def test_later_outages_from_loss_do_not_count_as_the_simulated_failover(monkeypatch):
-    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.comparisons.measurements.best_fit.explain", lambda *_, **__: [])
     variant("real", method={"fault": "isolate", "loss": 0.15})
     fit = json.loads(said("compare", "paper", "real.csv", "-n200", "--json")[1])
     assert 200 < fit["quantiles"][1]["simulated"] < 350

@@ -33,7 +33,7 @@ from .fit import (
     simulated_ms,
     single_times,
 )
-from .misfit import Explanation, explain
+from .misfit import TIMES_MIN, Explanation, explain
 
 _SIMULATION = "the simulation"
 _WRITE_INTERVALS = 2
@@ -61,6 +61,8 @@ class Fit:
         times: The measured times and the times of each scenario, by their names in a plot.
         write_ms: The interval between the measured write attempts, if it can explain why the
             best scenario does not fit. Otherwise 0.
+        possible_causes: If several changes fit about equally well, these replace `explanation`.
+        has_few_times: Whether the measured times are too few to search for a change.
     """
 
     path: str
@@ -71,6 +73,8 @@ class Fit:
     overrides: Mapping[str, Sequence[str]] = field(default_factory=dict)
     times: Mapping[str, Elections] = field(default_factory=dict, repr=False)
     write_ms: float = 0.0
+    possible_causes: Sequence[Explanation] = ()
+    has_few_times: bool = False
 
     @property
     def column(self) -> str:
@@ -163,7 +167,9 @@ class Fitter:
             return fit
         if fit.column == "committed_ms" and _is_delayed_by_polling(best, method.write_ms):
             return replace(fit, write_ms=method.write_ms)
-        explanation = explain(
+        if np.isfinite(measured.sample.by_trial).sum() < TIMES_MIN:
+            return replace(fit, has_few_times=True)
+        explanations = explain(
             measured.sample.by_trial,
             result,
             delay_ms=self.delay_ms,
@@ -171,7 +177,9 @@ class Fitter:
             jobs=self.jobs,
             progress=self.progress,
         )
-        return replace(fit, explanation=explanation, was_searched=True)
+        if len(explanations) == 1:
+            return replace(fit, explanation=explanations[0], was_searched=True)
+        return replace(fit, possible_causes=explanations, was_searched=True)
 
     def _run(self, name: str, overrides: Sequence[str], method: Method) -> Result:
         scenario = self.scenarios[name].overridden(overrides)

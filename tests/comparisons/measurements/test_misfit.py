@@ -39,7 +39,8 @@ def outcomes(cases):
         times_ms = times_of(preset, int(size), 100 + case, **keys[kind]) + ms * (kind == "delay")
         times_ms = np.nan_to_num(times_ms, nan=np.inf)
         differs = compare_measured(times_ms, result.samples["election_ms"]).p < 0.05
-        found = explain(times_ms, result, jobs=1) if differs else None
+        causes = explain(times_ms, result, jobs=1) if differs else []
+        found = causes[0] if len(causes) == 1 else None
         is_right = found and found.kind == kind and (kind != "size" or found.value == nodes)
         counts["named" if is_right else "wrong" if found else "nothing"] += 1
     return counts
@@ -84,6 +85,20 @@ def test_other_differences_are_described_without_a_cause(tmp_path):
         assert found["words"][1:] == [
             "no simple cause, such as a constant delay or a slow disk, was found"
         ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [10, 12, 20, 30])
+@pytest.mark.parametrize("preset", PRESETS)
+def test_a_constant_delay_is_never_denied(tmp_path, preset, size):
+    delay_ms = raftfast.Scenario.preset(preset).timeouts.election_ms[0] / 2
+    found = verdict(tmp_path, times_of(preset, size, size) + delay_ms, preset, "-n", "1000")
+    assert "-p measured.delay_ms=" in found["words"][-1]
+
+
+def test_too_few_times_are_not_said_to_have_no_cause(tmp_path):
+    found = verdict(tmp_path, times_of("paper", 9, 5) + 400, "paper", "-n", "500")
+    assert found["words"][-1] == "there are too few measured times to look for a cause"
 
 
 def test_elections_without_a_leader_come_first(tmp_path):

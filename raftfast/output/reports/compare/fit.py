@@ -50,6 +50,11 @@ def _verdict_clauses(fit: Fit) -> list[str]:
             f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
             "alone, use -p stop.on=leader"
         )
+    elif fit.possible_causes:
+        causes = [f"if {_condition(cause)} ({_option(cause)})" for cause in fit.possible_causes]
+        clauses.append(f"several causes are possible: the scenario fits {joined(causes, 'or')}")
+    elif fit.has_few_times:
+        clauses.append("there are too few measured times to look for a cause")
     elif fit.was_searched:
         clauses.append("no simple cause, such as a constant delay or a slow disk, was found")
     return clauses
@@ -254,15 +259,21 @@ def _shift_text(row: MeasuredQuantile) -> str:
     return f"{name} is {number(abs(by_ms))} ms {way}"
 
 
-def _explanation_text(change: Explanation) -> str:
+def _condition(change: Explanation) -> str:
     way = "later" if change.value > 0 else "earlier"
-    condition = {
+    return {
         "size": f"it has {change.value:g} servers",
         "delay": f"every election ends a constant {abs(change.value):g} ms {way}",
         "disk": f"a disk write takes about {change.value:g} ms",
     }[change.kind]
-    option = f"-p {quoted(change.override)}"
+
+
+def _option(change: Explanation) -> str:
+    return f"-p {quoted(change.override)}"
+
+
+def _explanation_text(change: Explanation) -> str:
     return (
-        f"the scenario fits if {condition} (distance {change.statistic:.2f}, and other causes "
-        f"may fit as well); to see that, add {option}"
+        f"the scenario fits if {_condition(change)} (distance {change.statistic:.2f}, and other "
+        f"causes may fit as well); to see that, add {_option(change)}"
     )

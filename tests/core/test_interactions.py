@@ -166,6 +166,10 @@ class Servers:
                 if without_disk:
                     raft.lose_state(server)
                 raft.restart(server, self.now)
+            case ["resumes"]:
+                raft.resume(server, self.now)
+            case ["checks", "again", "in", delay_ms, "ms"]:
+                raft.delay_recheck(server, int(delay_ms) * NS_PER_MS)
             case ["skips", "its", "campaign"]:
                 raft.forget_leader(server)
             case ["leads", "term", term]:

@@ -29,6 +29,11 @@ BASES = (
         "protocol.repoll_ms=40",
         "scenario.event=[{do=crash, who=random, every_ms=200, for_ms=20}]",
     ),
+    (
+        "scenario.kind=steady",
+        "stop.duration_ms=3000",
+        "scenario.event=[{do=pause, who=leader, every_ms=500, for_ms=160}]",
+    ),
 )
 
 every_entry = pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)

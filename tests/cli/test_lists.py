@@ -136,7 +136,9 @@ def test_a_strategy_is_shown_as_a_valid_file(
     assert Scenario.load(path) == Scenario.from_dict(tomllib.loads(entry.toml))
     comment = [line[2:] for line in path.read_text("utf-8").splitlines() if line.startswith("# ")]
     wanted = f"{entry.name}: {entry.what} Who uses it: {entry.who}. When it hurts: {entry.hurts}"
-    assert " ".join(comment).startswith(f"{wanted} What it costs: one data centre: 1.2 s, 2")
+    failover_ms, _ = strategy_catalog.costs()["one data centre"][entry.name]
+    cost = f"one data centre: {failover_ms / 1000:.1f} s, 2"
+    assert " ".join(comment).startswith(f"{wanted} What it costs: {cost}")
 
 
 def test_strategies_are_listed_as_json_and_csv() -> None:

@@ -214,7 +214,8 @@ def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:
     from raftfast.scenarios.schema import Quirk
 
     rows = re.findall(r"^ *(\S+) .* (\w+) +(\w+)\.txt$", raft.__doc__, re.MULTILINE)
-    of_timers = {"leader-keeps-timer"}  # The state machine has no timers; see test_voting.py.
+    # The state machine has no timers; see test_voting.py.
+    of_timers = {"leader-keeps-timer", "restart-on-new-term"}
     assert {*get_args(Quirk)} - of_timers < {option for option, *_ in rows}
     scripts = {path.stem: path.read_text("utf-8") for path in SCRIPTS}
     for option, method, script in rows:

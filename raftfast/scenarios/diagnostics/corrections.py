@@ -5,19 +5,21 @@ Corrections to preset values are in earlier_presets.toml.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from msgspec.structs import astuple
 
 from raftfast.scenarios.preset import is_before
 from raftfast.scenarios.scenario import Scenario
-from raftfast.scenarios.schema import Timeouts
+from raftfast.scenarios.schema import Timeouts, quorum_window_ms
 from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.strategies.named_strategies import (
     is_code,
     is_rules_only,
     underlying_strategy,
 )
+from raftfast.scenarios.systems.caveats import CONDITIONS
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.values.distributions import Distribution
 from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
@@ -33,6 +35,8 @@ _PRE_VOTE_COUNTS = ("digest", "pre_campaigns", "messages", "lost")
 _SHARED_PRE_CAMPAIGNS = 11
 """Before 0.12.0, the trials in one vector shared this limit on skipped pre-campaigns."""
 _EARLIER_LANE_SERVERS = 31
+_DISTANT_HEARTBEATS = 0.2
+"""If a round trip is shorter than this many heartbeat intervals, few responses wait in a pause."""
 
 LATEST = "0.17.0"
 """The last release that corrected the simulator's behaviour."""
@@ -57,6 +61,31 @@ def behaviour_corrections(
     if is_before(version, "0.13.0"):
         yield from _corrections_of_0_13(simulated)
     yield from _corrections_until_0_12(simulated, version, metric)
+
+
+def preset_flaws(scenario: Scenario, today: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a clause for each flaw of a preset from before 0.17.0 that affects a stored scenario.
+
+    `today` is the [protocol] table of the current preset.
+    """
+    protocol = scenario.protocol
+    lacking = set(today.get("quirks", ())).difference(protocol.quirks)
+    if scenario.is_given("protocol.quirks"):
+        lacking.clear()
+    is_distant = round_trip_ms(scenario) > _DISTANT_HEARTBEATS * scenario.timeouts.heartbeat_ms
+    if "check-after-pause" in lacking and protocol.check_quorum is True and is_distant:
+        yield "whose distant leader survives too many pauses"
+    has_lease = protocol.check_quorum or protocol.sticky != "off"
+    if "pre-vote-without-lease" in lacking and protocol.pre_vote == "on" and not has_lease:
+        yield "whose pre-vote protects a leader even without check-quorum"
+    logs_grow = scenario.stop.on == "duration" or scenario.scenario.event
+    if "restart-on-new-term" in lacking and (logs_grow or CONDITIONS["logs differ"](scenario)):
+        yield "in which a server with a shorter log never delays the others"
+    is_own_window = protocol.check_quorum_ms or scenario.is_given("protocol.check_quorum_factor")
+    if today.get("check_quorum_factor") == "max" and not is_own_window:
+        range_ms = scenario.timeouts.election_ms
+        if protocol.check_quorum and quorum_window_ms(protocol, range_ms) != range_ms[1]:
+            yield "whose quorum check ignores the longest timeout"
 
 
 def _corrections_until_0_12(simulated: Scenario, version: str, metric: str) -> Iterator[str]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from raftfast._util.wording import time
 from raftfast.scenarios import preset as presets
 from raftfast.scenarios.keys.scaling import scaled
+from raftfast.scenarios.schema import quorum_window_ms
 from raftfast.scenarios.simulated import Simulated, shortest_timeout_ms
 from raftfast.scenarios.values.distributions import Distribution, median_ms
 from .settings import Setting
@@ -85,10 +86,10 @@ def _round_trips_ms(scenario: Simulated) -> dict[int, float]:
 def _first_quorum_checks_ms(scenario: Simulated) -> list[float]:
     """Return how soon after its election each server must hear from a quorum, in ms."""
     timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
-    shortest_ms = [timeouts.election_ms[0]] * scenario.cluster.nodes
+    ranges_ms = [timeouts.election_ms] * scenario.cluster.nodes
     for server in timeouts.server:
         if server.election_ms is not None:
-            shortest_ms[server.id] = server.election_ms[0]
+            ranges_ms[server.id] = server.election_ms
     interval_ms = timeouts.heartbeat_ms
     if timeouts.tick_ms:
         interval_ms = _rounded_up(interval_ms, timeouts.tick_ms)
@@ -97,8 +98,8 @@ def _first_quorum_checks_ms(scenario: Simulated) -> list[float]:
     if has_second_chance and protocol.recheck_ms is not None:
         recheck_ms = median_ms(protocol.recheck_ms)
     checks_ms = []
-    for low_ms in shortest_ms:
-        window_ms = protocol.check_quorum_ms or protocol.check_quorum_factor * low_ms
+    for range_ms in ranges_ms:
+        window_ms = quorum_window_ms(protocol, range_ms)
         # A leader checks its quorum when a heartbeat is due.
         checks_ms.append(_rounded_up(window_ms, interval_ms) + recheck_ms)
     return checks_ms

@@ -91,6 +91,19 @@ def policy(
     return replace(masks, redraw_on=redraw_on, restart_on=restart_on)
 
 
+def restarting_on_new_term(timers: TimersConfig) -> TimersConfig:
+    """Return a policy in which a higher term draws a new timeout, and a granted vote has no effect.
+
+    This is NuRaft's rule (raft_server.cxx, `update_term`). It changes only policies in which a
+    contact restarts the timer.
+    """
+    if timers.free_running or timers.jitter_window:
+        return timers
+    redraw_on = (timers.redraw_on | constants.ON_NEW_TERM) & ~constants.ON_VOTE_GRANTED
+    restart_on = timers.restart_on & ~constants.ON_VOTE_GRANTED
+    return replace(timers, redraw_on=redraw_on, restart_on=restart_on)
+
+
 def replace_events(
     timers: TimersConfig,
     restart_on: Iterable[str] | None,

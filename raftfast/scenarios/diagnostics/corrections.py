@@ -21,6 +21,8 @@ from raftfast.scenarios.strategies.named_strategies import (
 )
 from raftfast.scenarios.systems.caveats import CONDITIONS
 from raftfast.scenarios.systems.round_trips import round_trip_ms
+from raftfast.scenarios.systems.setting_values import counts_other_ticks, follows_election_key
+from raftfast.scenarios.systems.settings import is_setting
 from raftfast.scenarios.values.distributions import Distribution
 from .event_overlaps import has_end_at_an_event, has_interfering_events, has_meeting_disk_stalls
 
@@ -48,6 +50,8 @@ def behaviour_corrections(
     """Yield a description of each correction since `version` that can change the metric."""
     if is_before(version, "0.17.0") and _learnt_from_entries(simulated):
         yield "the append requests of clients, which no longer count as heartbeats"
+    if is_before(version, "0.17.0"):
+        yield from _corrections_of_settings(simulated)
     if is_before(version, "0.16.0") and _dropped_a_normal(simulated):
         yield "a normal distribution with a negative mean, which is no longer left out"
     if (
@@ -184,6 +188,16 @@ def _learnt_from_entries(simulated: Simulated) -> bool:
         return False
     write = simulated.node.persist_ms
     return bool(start.event) or (write is not None and not write.is_nothing)
+
+
+def _corrections_of_settings(scenario: Scenario) -> Iterator[str]:
+    given = scenario._resolved.given
+    if not any(map(is_setting, given.values)):
+        return
+    if any(counts_other_ticks(given, name) for name in scenario.settings):
+        yield "the settings that count ticks, which now follow timeouts.tick_ms"
+    if any(follows_election_key(given, name) for name in given.declared):
+        yield "the candidates' timeout, which now follows timeouts.election_ms beside a setting"
 
 
 def _dropped_a_normal(simulated: Simulated) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import operator
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -13,6 +14,7 @@ from raftfast._util.error_messages import Origin
 from raftfast._util.units import MS_MAX
 from raftfast.errors import InputError
 from raftfast.scenarios.keys.notation import CANNOT_FOLLOW
+from raftfast.scenarios.keys.range_parts import RANGES, range_part
 from raftfast.scenarios.schema import Protocol, Timeouts, check_value
 from raftfast.scenarios.values.user_values import SETTINGS, Given, Layer
 from raftfast.scenarios.values.value_types import rounded
@@ -24,6 +26,7 @@ from .settings import (
     VALUE_MAX,
     Setting,
     as_tuple,
+    election_setting,
     is_setting,
     undeclared_message,
 )
@@ -54,12 +57,12 @@ def apply(merged: Given) -> Given:
     numbers = all_values(merged)
     set_by: dict[str, str] = {}
     for name, setting in merged.declared.items():
+        if follows_election_key(merged, name):
+            continue
         keys = [key for key in setting.sets if not _is_overridden(merged, key)]
         if keys:
             _check_limits(merged, name, setting, numbers)
-        number = numbers[name] * numbers.get(setting.unit, 1)
-        if setting.whole:
-            number -= number % numbers[setting.whole]
+        number = _in_units(merged, name, numbers)
         is_given = PREFIX + name in merged.values
         for key in keys:
             setting_rank = _rank(merged, key)
@@ -81,6 +84,52 @@ def apply(merged: Given) -> Given:
             ):
                 values[key] = rounded(cap)
     return replace(merged, values=values, rank=rank, set_by=set_by)
+
+
+def _in_units(merged: Given, name: str, numbers: Mapping[str, float]) -> float:
+    """Return the number by which a setting's factors are multiplied."""
+    setting = merged.declared[name]
+    tick_ms = _own_tick_ms(merged)
+
+    def length(other: str) -> float:
+        is_tick = _TICK in merged.declared[other].sets
+        return tick_ms if tick_ms and is_tick else numbers[other]
+
+    number = numbers[name]
+    if setting.unit:
+        number *= length(setting.unit)
+    elif tick_ms and _counts_preset_ticks(setting, merged.layer(SETTINGS)):
+        number *= tick_ms / setting.unit_ms
+    if setting.whole:
+        number = math.floor(rounded(number / length(setting.whole))) * length(setting.whole)
+    return number
+
+
+def _own_tick_ms(merged: Given) -> float:
+    """Return the length of a tick if a key overrides the preset and its settings, or else 0."""
+    if not _is_overridden(merged, _TICK):
+        return 0.0
+    tick_ms: float = check_value(_TICK, merged.values[_TICK], merged.layer(_TICK).source)
+    return tick_ms
+
+
+def _counts_preset_ticks(setting: Setting, declaring: Layer) -> bool:
+    """Some libraries count in ticks, and leave the length of a tick to the application."""
+    return setting.unit_ms == declaring.values.get(_TICK)
+
+
+def counts_other_ticks(merged: Given, name: str) -> bool:
+    """Return whether a setting depends on a tick whose length a key has changed."""
+    setting = merged.declared[name]
+    declaring = merged.layer(SETTINGS)
+    other = setting.unit or setting.whole
+    if other and _TICK in merged.declared[other].sets:
+        assumed_ms = all_values(merged)[other]
+    elif _counts_preset_ticks(setting, declaring):
+        assumed_ms = setting.unit_ms
+    else:
+        return False
+    return _own_tick_ms(merged) not in (0, assumed_ms)
 
 
 def _check_given(merged: Given, key: str) -> None:
@@ -116,9 +165,10 @@ def _value(merged: Given, name: str, key: str, number: float, before: object) ->
         plus = Origin(f"{PREFIX}{name}.plus", merged.layer(SETTINGS).source)
         raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
     bounds = [rounded(number * part + ms) for part, ms in zip(factors, added, strict=True)]
-    if setting.part:
-        low = rounded(check_value(key, before)[0])
-        high = rounded(low + bounds[0]) if setting.part == "width" else bounds[0]
+    if setting.part and key in RANGES:
+        *shifts, part = bounds
+        low = rounded(check_value(key, before)[0] + sum(shifts))
+        high = rounded(low + part) if setting.part == "width" else part
         bounds = [low, high]
     if bounds[-1] > MS_MAX:
         problem = f"raises {key} to {bounds[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
@@ -136,19 +186,39 @@ def coupled_setting_caveats(merged: Given) -> Iterator[str]:
         return
     defaults = _defaults(merged)
     changed = {name for name, number in explicit.items() if number != defaults[name]}
+    simulated = in_force(merged)
+    numbers = all_values(merged)
     for name, setting in merged.declared.items():
         other = setting.scales_with
-        if other in changed and PREFIX + name not in merged.values:
+        is_scaled = PREFIX + name not in merged.values and simulated.get(name) == numbers[name]
+        if other in changed and is_scaled:
             yield (
                 f"This simulation keeps {name} at {defaults[name] / defaults[other]:g} times "
                 f"{other}, so both settings change. Set both in the real system, or add "
                 f"-p {name}=VALUE to simulate another value."
             )
-        if name in changed and setting.coupled_line:
+        if name in changed and setting.coupled_line and not _has_other_end(merged, name):
             yield (
                 f"In this simulation, {name} also changes a second setting. For a value T, set "
                 f"both in the real system, as in {setting.coupled_line.rstrip(',;')}."
             )
+
+
+def _has_other_end(merged: Given, name: str) -> bool:
+    """Return whether a key such as election.high has moved the end of a setting's first range."""
+    key = next(iter(merged.declared[name].sets))
+    number = _in_units(merged, name, all_values(merged))
+    return bool(merged.values[key] != _value(merged, name, key, number, None))
+
+
+def _has_other_start(merged: Given, name: str) -> bool:
+    """Return whether a key such as election.low has moved the start of a setting's first range."""
+    setting = merged.declared[name]
+    key = next(iter(setting.sets))
+    if setting.part or key not in RANGES:
+        return False
+    value = _value(merged, name, key, _in_units(merged, name, all_values(merged)), None)
+    return bool(check_value(key, merged.values[key])[0] != check_value(key, value)[0])
 
 
 def in_force(merged: Given) -> dict[str, float]:
@@ -157,11 +227,24 @@ def in_force(merged: Given) -> dict[str, float]:
     A setting is omitted if a higher layer overrides one of its keys. The result is empty unless the
     preset declares settings.
     """
-    numbers = {}
-    for name, number in all_values(merged).items():
-        if not any(_is_overridden(merged, key) for key in merged.declared[name].sets):
-            numbers[name] = number
-    return numbers
+    numbers = all_values(merged)
+    are_applied = any(map(is_setting, merged.values))
+    simulated = {}
+    for name, setting in merged.declared.items():
+        if any(_is_overridden(merged, key) for key in setting.sets):
+            continue
+        if follows_election_key(merged, name) or (are_applied and _has_other_start(merged, name)):
+            continue
+        if not are_applied and counts_other_ticks(merged, name):
+            continue  # The preset's times remain, and are now another number of ticks.
+        simulated[name] = numbers[name]
+        if setting.part and are_applied:
+            # A key such as election.high can stand beside the setting for the low end.
+            key, factor = next(iter(setting.sets.items()))
+            part_ms = range_part(check_value(key, merged.values[key]), setting.part)
+            unit_ms = _in_units(merged, name, numbers) / numbers[name] * as_tuple(factor)[-1]
+            simulated[name] = rounded(((part_ms or 0) - _added_ms(setting, key)[-1]) / unit_ms)
+    return simulated
 
 
 def explicit_settings(values: Given) -> dict[str, float]:
@@ -176,7 +259,8 @@ def _rank(merged: Given, key: str) -> int:
     A setting that is not given has the rank of the layer that declares it.
     """
     names = (name for name, setting in merged.declared.items() if key in setting.sets)
-    return max(merged.rank.get(PREFIX + name, merged.rank[SETTINGS]) for name in names)
+    declared_at = merged.rank[SETTINGS]
+    return max((merged.rank.get(PREFIX + name, declared_at) for name in names), default=declared_at)
 
 
 def all_values(merged: Given) -> dict[str, float]:
@@ -213,8 +297,7 @@ def implied_values(
 
     numbers = _derived(declared, range_ms)
     for name, setting in declared.items():
-        # Some libraries count in ticks, and leave the length of a tick to the application.
-        if timeouts.tick_ms and setting.unit_ms == declaring.values.get(_TICK):
+        if timeouts.tick_ms and _counts_preset_ticks(setting, declaring):
             numbers[name] = rounded(numbers[name] * setting.unit_ms / timeouts.tick_ms)
     return numbers
 
@@ -266,14 +349,40 @@ def broken_limits(
 
 
 def _check_limits(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
-    """Raise InputError for a value that the system would reject."""
+    """Raise InputError for a value that the system would reject.
+
+    If a key has replaced one of the two values, problems.py judges the simulated times instead.
+    """
     for requirement, other in broken_limits(name, setting, numbers):
+        if other and (_is_replaced(merged, name) or _is_replaced(merged, other)):
+            continue
         problem = f"must be {requirement}"
         cause = PREFIX + (other or setting.scales_with)
         error = merged.error(problem, PREFIX + name, cause)
         if error.key == cause:  # The user set the other setting last, so name both.
             error = merged.error(f"{name} ({numbers[name]}) {problem}", cause)
         raise error
+
+
+def _is_replaced(merged: Given, name: str) -> bool:
+    """Return whether a key, or a part of a range, has replaced the time that a setting gives."""
+    setting = merged.declared[name]
+    key = next(iter(setting.sets))
+    parts = ("high", "width", "ratio") if setting.part else ("low",)
+    parts_rank = max(merged.rank.get(f"{key}.{part}", 0) for part in parts)
+    own_rank = merged.rank.get(PREFIX + name, merged.rank[SETTINGS])
+    has_part = parts_rank > own_rank and parts_rank >= _rank(merged, key)
+    return has_part or _is_overridden(merged, key)
+
+
+def follows_election_key(merged: Given, name: str) -> bool:
+    """Return whether a setting that is not given leaves candidates with a range from a key."""
+    is_unset = _CANDIDATE not in merged.layer(SETTINGS).values
+    if PREFIX + name in merged.values or not is_unset:
+        return False
+    election = election_setting(merged.declared)
+    sets_candidates = merged.declared[name].sets.keys() == {_CANDIDATE}
+    return sets_candidates and election is not None and _is_replaced(merged, election)
 
 
 def _added_ms(setting: Setting, key: str) -> tuple[float, ...]:

@@ -329,8 +329,8 @@ def test_settings_are_formatted_in_the_syntax_of_their_system() -> None:
             texts = settings.text(declared(name), {setting: 987})
             assert texts and all("987" in text for text in texts.values())
     # A maximum follows the minimum.
-    text = settings.text(declared("openraft"), {"election_timeout_min": 200})
-    assert "election_timeout_max: 400" in text["configuration"]
+    text = settings.text(declared("nuraft"), {"election_timeout_lower_bound_": 200})
+    assert "with_election_timeout_upper(400)" in text["configuration"]
 
 
 def test_names_can_have_dots(tmp_path: Path) -> None:
@@ -363,8 +363,8 @@ def test_a_setting_scales_with_another_unless_it_is_given():
         ("ratis", "raft.server.rpc.timeout.min", "raft.server.rpc.timeout.max at 2 times"),
         ("pysyncobj", "raftMinTimeout", "raftMaxTimeout at 3.5 times"),
         ("nuraft", "election_timeout_lower_bound_", "with_election_timeout_upper(2 * T)"),
-        ("openraft", "election_timeout_min", "election_timeout_max: 2 * T"),
-        ("openraft-0.9.9", "election_timeout_min", "election_timeout_max: 2 * T"),
+        ("openraft", "election_timeout_min", "election_timeout_max at 2 times"),
+        ("openraft-0.9.9", "election_timeout_min", "election_timeout_max at 2 times"),
     ],
 )
 def test_a_note_names_the_second_setting_that_changes(name, setting, second):

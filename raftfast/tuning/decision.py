@@ -50,6 +50,8 @@ Reason = Literal[
     "too small",
     "no leader",
     "unknown timeout",
+    "refused",
+    "leader lease",
 ]
 """The reason why a timeout is recommended.
 
@@ -60,6 +62,8 @@ Reasons for changing the timeout:
 - "chosen": The recommended timeout minimises the time without a leader.
 - "round trips": The current settings are too short for the network's round-trip time.
 - "profiles": The current settings match none of OpenShift's profiles.
+- "refused": The system refuses the current timeout.
+- "leader lease": The leader's lease causes the elections, so that lease must be longer.
 - "leases": With a longer timeout, clients would lose too many leases.
 - "longer for leases": With a shorter timeout, clients would lose too many leases.
 

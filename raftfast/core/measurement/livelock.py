@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ..config import EngineConfig
 from ..constants import *
 from .availability import Availability
 from .counters import Counters
@@ -16,14 +15,10 @@ class Livelock:
     a leader, so the campaigns must also be less than LIVELOCK_GAP_NS apart.
     """
 
-    def __init__(
-        self, counters: Counters, availability: Availability, config: EngineConfig
-    ) -> None:
+    def __init__(self, counters: Counters, availability: Availability, end_ns: int) -> None:
         self.counters = counters
         self.availability = availability
-        self.end_ns = config.limit_ns
-        if config.stop_on == STOP_ON_DURATION:
-            self.end_ns = min(config.limit_ns, config.duration_ns)
+        self.end_ns = end_ns
         # These describe the current stretch. `outage_ns` is the start of its outage, or -1.
         self.outage_ns = -1
         self.began_ns = 0

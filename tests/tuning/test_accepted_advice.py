@@ -88,6 +88,18 @@ def test_keys_do_not_lead_beyond_the_limits_of_etcd(keys, stall_ms, reason, time
     assert refusals(Scenario.of("etcd", **keys).replace(**advice.best.settings)) == []
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("system", ["openraft", "openraft-0.9.9"])
+def test_a_limit_on_the_range_of_the_candidates_raises_that_range(system):
+    cluster = Scenario.of(system, election=[450, 600], heartbeat=375)
+    assert refusals(cluster)
+    advice = raftfast.tune(cluster, stalls_per_day=1, stall_ms=(100, 400))
+    advised = cluster.replace(**advice.best.settings)
+    assert refusals(advised) == refusals(as_own_settings(system, advised)) == []
+    assert "candidate_ms" in str(advice)
+
+
 def test_the_search_begins_at_five_heartbeats_that_wait_for_their_ticks():
     scenario = Scenario.of(None, election=[3000, 6000], tick_ms=500, kind="leader-crash")
     choices = Choices(scenario)

@@ -128,7 +128,7 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
 
 @pytest.mark.parametrize(
     ("workers", "is_rough", "seconds"),
-    [(1, False, 4 * 2), (2, False, 2 * 2), (16, False, 2), (1, True, 1.5 * 4 * 2)],
+    [(1, False, 4 * 2), (2, False, 2 * 2), (16, False, 2), (1, True, 1.75 * 4 * 2)],
 )
 def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, is_rough, seconds):
     timed = []

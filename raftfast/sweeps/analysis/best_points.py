@@ -20,7 +20,7 @@ from raftfast.statistics.intervals import trials_for
 from raftfast.statistics.metric import Metric, full_metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.filters import Condition
-from raftfast.sweeps.storage.point_table import DERIVED, NAME
+from raftfast.sweeps.storage.point_table import DERIVED, NAME, ROUGH
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked
@@ -188,6 +188,8 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
+                if ROUGH in record:  # Earlier releases had no such column, so it comes last.
+                    record[ROUGH] = record.pop(ROUGH)
                 records.append(record)
         return records
 

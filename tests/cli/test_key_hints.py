@@ -11,6 +11,7 @@ from tests.support.command import raftfast
 
 
 def filled(hint):
+    hint = hint.replace("high=VALUE", "high=3000")
     return hint.replace("LOW..HIGH", "1500..3000").replace("VALUE", "100")
 
 

@@ -20,7 +20,7 @@ TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "comparisons.api.compare", "ranking.api.rank"
 POINTS, TOP = (
     "comparisons.simulations.sweep_points.compare_points",
-    "sweeps.analysis.best_points.best_points",
+    "output.reports.sweep.best_points.best_points",
 )
 READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
 MEASURE = "harness.api.measure"
@@ -37,7 +37,7 @@ def folder(tmp_path_factory):
     (path / "three.toml").write_text("trials = 7\ncluster.nodes = 3", "utf-8")
     for name in ("a.csv", "b.csv"):
         (path / name).write_text(
-            "# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n9\n7\n8", "utf-8"
+            "# raftfast measure 1\n# servers: 3\n# fault: kill\nms" + 4 * "\n9\n7\n8", "utf-8"
         )
     sweep = "sweep -L cluster.nodes=3,5 -n 2 --executor threads -q -o"
     assert main([*sweep.split(), str(path / "r.db")]) == 0

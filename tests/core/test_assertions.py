@@ -223,4 +223,5 @@ def test_passing_slow_writes_changes_no_long_run(name, monkeypatch):
         found, _ = skipping.play(seed, 0, planned)
         expected, _ = simulating.play(seed, 0, planned)
         assert found.tolist() == expected.tolist()
-    assert skipping.events < simulating.events
+    assert skipping.events == simulating.events
+    assert skipping._driver.events < simulating._driver.events

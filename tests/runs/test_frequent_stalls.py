@@ -56,7 +56,7 @@ def test_the_stages_are_small_if_they_count_only_deposing_stalls(
 def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
     def measure():
         trials = long_trials("etcd", (5000, (100, 8000)), strategy=strategy)
-        return trials.rate_far_above(1), trials._player.events
+        return trials.rate_far_above(1), trials._player._driver.events
 
     rate, events = measure()
     monkeypatch.setattr(Schedule, "relies_on_deposing_stalls", False)

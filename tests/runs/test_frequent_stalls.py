@@ -6,10 +6,12 @@ import pytest
 from raftfast import Scenario
 from raftfast._util.units import MONTH_DAYS
 from raftfast.core import constants as c
+from raftfast.runs.long_run.player import Player
 from raftfast.runs.long_run.precision import Precision
 from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
 from raftfast.runs.long_run.stalls import StallRate, scenario_stall_rates, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
+from raftfast.runs.worker import Worker
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from tests.conftest import HAS_COMPILED
 
@@ -54,10 +56,24 @@ def test_the_stages_are_small_if_they_count_only_deposing_stalls(
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", all_strategies())
 def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
-    def measure():
-        trials = long_trials("etcd", (5000, (100, 8000)), strategy=strategy)
-        return trials.rate_far_above(1), trials._player._driver.events
+    skipped = []
 
+    def watched(self, *arguments, play=Player.play):
+        played = play(self, *arguments)
+        skipped.append(self._worker.ensemble.heartbeat_skipping.events)
+        return played
+
+    def grow(self, trial, grow=Worker.grow):
+        skipped.append(self.ensemble.heartbeat_skipping.events)  # This attempt is repeated.
+        grow(self, trial)
+
+    def measure():
+        skipped.clear()
+        trials = long_trials("etcd", (5000, (100, 8000)), strategy=strategy)
+        return trials.rate_far_above(1), trials._player.events - sum(skipped)
+
+    monkeypatch.setattr(Player, "play", watched)
+    monkeypatch.setattr(Worker, "grow", grow)
     rate, events = measure()
     monkeypatch.setattr(Schedule, "relies_on_deposing_stalls", False)
     full_rate, full_events = measure()

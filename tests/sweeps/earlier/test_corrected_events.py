@@ -10,7 +10,7 @@ from raftfast import InputError, Notice, Scenario
 from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.faults import builtin
 
-FIRST_SHARD = Path(__file__).parents[1] / "data" / "0.9.0" / "overlaps.db.gz"
+FIRST_SHARD = Path(__file__).parents[2] / "data" / "0.9.0" / "overlaps.db.gz"
 """Points 0 and 2 of SWEEP, as 0.9.0 wrote them. It restarted server 0 at 11 s."""
 EVENTS = [
     {"do": "crash", "who": 0, "at_ms": 1000, "for_ms": 10_000},

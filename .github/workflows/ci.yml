@@ -61,7 +61,7 @@ jobs:
           python-version: "3.15"
       - run: pip install -e '.[test]'
       - run: python .ci/test_wheel.py
-      - run: pytest --slow tests/core tests/runs/test_golden.py
+      - run: pytest --slow tests/core tests/runs/traces/test_golden.py
 
   commands:
     strategy:
@@ -97,5 +97,5 @@ jobs:
           python-version: "3.12"
       - run: pip install -e ".[test]"
       - run: >
-          pytest tests/runs/test_golden.py tests/core/test_pinned_results.py
+          pytest tests/runs/traces/test_golden.py tests/core/test_pinned_results.py
           tests/sweeps tests/checks tests/readers tests/cli

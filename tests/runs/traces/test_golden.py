@@ -15,7 +15,7 @@ import pytest
 from raftfast import Scenario
 from raftfast.runs.traces.trace import trace
 
-FOLDER = Path(__file__).parents[1] / "data" / "golden"
+FOLDER = Path(__file__).parents[2] / "data" / "golden"
 
 # name: (tables, trial)
 ELECTIONS: dict[str, tuple[dict[str, Any], int]] = {

@@ -118,9 +118,14 @@ def pytest_after_a_change(both, tmp_path, monkeypatch):
     monkeypatch.delenv("RAFTFAST_REQUIRE_COMPILED", raising=False)
     for name in ("raftfast", "tests/support", "bench"):
         shutil.copytree(ROOT / name, tmp_path / name)
-    tests = ("__init__.py", "conftest.py", "core/test_lanes.py", "build_support/test_freshness.py")
+    tests = (
+        "__init__.py",
+        "conftest.py",
+        "core/shortcuts/lanes/test_lanes.py",
+        "build_support/test_freshness.py",
+    )
     for name in tests:
-        (tmp_path / "tests" / name).parent.mkdir(exist_ok=True)
+        (tmp_path / "tests" / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / "tests" / name, tmp_path / "tests" / name)
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     (tmp_path / "build_support").mkdir()

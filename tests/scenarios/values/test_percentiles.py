@@ -13,7 +13,7 @@ from raftfast import Scenario, engine, sweep
 from raftfast._util.error_messages import Origin
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.values.distributions import fraction_above, is_valid, parse
-from tests.core.test_distributions import sampled
+from tests.core.world.test_distributions import sampled
 from tests.support import shortcuts
 
 KEY = "node.persist_ms"

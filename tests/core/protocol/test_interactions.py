@@ -29,7 +29,7 @@ from raftfast.core.primitives.functions import kind_of, make_packet, payload_of,
 from raftfast.engine import load
 from raftfast.runs.engine_config import engine_config
 
-SCRIPTS = sorted((Path(__file__).parents[1] / "data" / "interactions").glob("*.txt"))
+SCRIPTS = sorted((Path(__file__).parents[2] / "data" / "interactions").glob("*.txt"))
 ROLES = ("follower", "pre-candidate", "candidate", "leader")
 GROUPS = {
     constants.ALL_PEERS: "all",

@@ -15,7 +15,7 @@ from tests.support.checks import LAN, Folder
 from tests.support.command import raftfast as run_command
 from validation.lease_holders import compare
 
-DATA = Path(__file__).parents[1] / "data"
+DATA = Path(__file__).parents[2] / "data"
 CRASH = {
     "preset": "etcd-3.5",
     "cluster": {"nodes": 3},

@@ -16,7 +16,7 @@ from raftfast.output.formats import table
 from raftfast.output.reports.compare.report import ComparisonReport
 from raftfast.statistics.differences import Difference
 from raftfast.sweeps.runner import sweep
-from tests.output.test_plots import assert_fits
+from tests.output.plots.test_plots import assert_fits
 from tests.support.command import raftfast
 from tests.support.sweeps import SPEC
 

@@ -16,7 +16,7 @@ from raftfast import Scenario
 from raftfast.output.plots.timeline import TimeAxis, draw_timeline, time_axis
 from raftfast.runs.traces.timeline import Arrow, RunningTimer, Stretch, timeline
 from raftfast.runs.traces.trace import trace
-from tests.output.test_plots import assert_fits
+from tests.output.plots.test_plots import assert_fits
 from tests.support.command import raftfast
 
 # Servers 0 and 1 campaign at once, and server 2 votes for server 0. Server 3 is down.

@@ -6,7 +6,7 @@ import raftfast
 from raftfast._util.wording import duration, time
 from raftfast.output.reports.document import Medium
 from raftfast.output.reports.run import RunReport, quantile_table, statistic_rows
-from .content import assert_says
+from tests.output.content import assert_says
 
 
 def test_censored_trials_are_counted_and_explained():

@@ -16,8 +16,8 @@ from raftfast.output.plots.drawn_runs import DrawnRuns
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.best_points import BestPoints, Group
-from .test_compare_cells import row
-from .test_compare_reports import points
+from tests.output.reports.compare.test_compare_cells import row
+from tests.output.reports.compare.test_compare_reports import points
 
 
 def lines(axes):

@@ -22,7 +22,7 @@ from raftfast.output.reports.document import Medium
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
-from .content import assert_says
+from tests.output.content import assert_says
 from .test_compare_cells import row
 
 P50, P99 = "election_ms.p50", "election_ms.p99"

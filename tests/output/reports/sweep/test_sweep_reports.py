@@ -14,7 +14,7 @@ from raftfast.sweeps.analysis.bins import Span
 from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
 from raftfast.sweeps.analysis.importance import Importance
 from raftfast.sweeps.analysis.regions import Region
-from .content import assert_says
+from tests.output.content import assert_says
 
 P99 = "election_ms.p99"
 BY_B = Interaction({"a": 1}, {"a": 2}, {"b": 3}, 1.25, {"b": 4}, 2.5, (1, 2))

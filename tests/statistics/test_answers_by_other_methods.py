@@ -16,7 +16,9 @@ Z = stats.norm.ppf(0.975)
 
 def pinned(case, start=""):
     """Return the stored values of a case whose names begin with `start`, without that start."""
-    values = pinned_values(ANSWERS / f"{case}.txt")
+    command, stem = case.split("/")
+    (path,) = (ANSWERS / command).rglob(f"{stem}.txt")
+    values = pinned_values(path)
     return {name.removeprefix(start): x for name, x in values.items() if name.startswith(start)}
 
 

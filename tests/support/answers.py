@@ -38,7 +38,7 @@ _NUMBER = re.compile(r"(?<![\w.])[-+]?\d[\d,]*(?:\.\d+)?(?:e[-+]?\d+)?")
 
 def cases(command):
     """Parametrize a test with the `path` of each case of a command."""
-    paths = sorted((ANSWERS / command).glob("*.txt"))
+    paths = sorted((ANSWERS / command).rglob("*.txt"))
     return pytest.mark.parametrize("path", paths, ids=lambda path: path.stem)
 
 

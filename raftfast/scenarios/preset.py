@@ -184,47 +184,6 @@ def has_one_timeout(name: str | None) -> bool:
     return "candidate_ms" not in load(name)["timeouts"]
 
 
-def is_before(version: str, release: str) -> bool:
-    """Return whether a version of raftfast is earlier than a release."""
-    return _version_numbers(version) < _version_numbers(release)
-
-
-def _version_numbers(version: str) -> list[int]:
-    return [int(digits) for digits in re.findall("[0-9]{1,9}", version)]
-
-
-@cache
-def earlier_values(name: str, since: str = "") -> list[dict[str, Any]]:
-    """Return the values that each correction of a preset replaced, latest correction first.
-
-    Each entry maps dotted keys to their previous values, with None for a key that was unset. If the
-    setting declarations changed, the key "settings" holds the previous declarations. The
-    corrections that the version `since` already had are left out.
-    """
-    changes = []
-    for corrected in packaged_toml("earlier_presets.toml")["corrected"]:
-        if not is_before(since, corrected.pop("release")):
-            break
-        if values := _replaced_values(name, corrected):
-            changes.append(values)
-    return changes
-
-
-def _replaced_values(name: str, correction: dict[str, Any]) -> dict[str, Any]:
-    """Return the values of a preset that one entry of earlier_presets.toml replaced."""
-    declarations = correction.pop("settings", ())
-    values: dict[str, Any] = {}
-    for key, replaced in correction.items():
-        for value, *presets in replaced:
-            if name in presets:
-                values[key] = None if value == "unset" else value
-    for declared in declarations:
-        if name in declared.pop("presets"):
-            values["settings"] = declared
-            break
-    return values
-
-
 @cache
 def describe(name: str) -> About:
     """Parse the comment at the top of a preset's file. Raises InputError for an unknown name.

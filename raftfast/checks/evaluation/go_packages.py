@@ -9,7 +9,7 @@ from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, Threshold, part_name
 from raftfast.comparisons.elections import CENSORED
 from raftfast.readers.method import Method
-from raftfast.scenarios.preset import is_before
+from raftfast.scenarios.earlier.versions import is_before
 from .outcomes import CheckedPackage
 
 _FIRST_RELEASE = "0.9.0"

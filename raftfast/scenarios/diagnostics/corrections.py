@@ -1,6 +1,6 @@
 """Corrections to the simulator's behaviour, for judging results that an earlier release stored.
 
-Corrections to preset values are in earlier_presets.toml.
+Corrections to preset values are in earlier/presets.toml.
 """
 
 from __future__ import annotations
@@ -10,7 +10,8 @@ from typing import Any
 
 from msgspec.structs import astuple
 
-from raftfast.scenarios.preset import is_before
+from raftfast.scenarios.earlier.forms import with_learners_counted
+from raftfast.scenarios.earlier.versions import is_before
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import Timeouts, quorum_window_ms
 from raftfast.scenarios.simulated import Simulated
@@ -150,7 +151,7 @@ def _corrections_of_0_11(simulated: Scenario) -> Iterator[str]:
 def _corrections_of_0_10(simulated: Scenario) -> Iterator[str]:
     if has_interfering_events(simulated):
         yield "the end of an event, which now undoes only that event"
-    if simulated._with_learners_counted():
+    if with_learners_counted(simulated._resolved):
         yield "the built-in scenario, which now counts only voters towards a majority"
     if underlying_strategy(simulated._resolved.given):
         yield "the timeouts of a cluster with rules, which now follow the scenario's strategy"

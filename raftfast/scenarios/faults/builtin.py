@@ -6,10 +6,9 @@ The docstring of each scenario's function is its description, in which {10} stan
 
 from __future__ import annotations
 
-import math
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from raftfast._util.arguments import is_command
@@ -34,7 +33,7 @@ _UNITS = re.compile(r"\{([\d.]+)\}")
 
 def names() -> list[str]:
     """Return the names of all built-in scenarios, sorted."""
-    return sorted(_BUILTIN)
+    return sorted(BUILTIN)
 
 
 def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
@@ -48,7 +47,7 @@ def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
             return f"{units[1]} units"
         return f"{float(units[1]) * unit_ms / 1000:g} s"
 
-    function = _place_loss if place else _BUILTIN[name]
+    function = _place_loss if place else BUILTIN[name]
     template = " ".join((function.__doc__ or "").split())
     return _UNITS.sub(time, template).replace("{place}", place)
 
@@ -68,7 +67,7 @@ def check_name(name: str) -> None:
     if name in ("cold-start", "steady"):
         remedy = f"-p scenario.kind={name}" if is_command() else f"kind={name!r}"
         raise origin.wrong(name, f"a value of scenario.kind, not a built-in scenario; use {remedy}")
-    if name not in _BUILTIN:
+    if name not in BUILTIN:
         near = suggestions(str(name), names())
         suggestion = f"did you mean {joined(near, 'or')}? " if near else ""
         raise origin.wrong(name, f"unknown scenario; {suggestion}scenarios: {', '.join(names())}")
@@ -87,52 +86,7 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
     unit_ms = min(unit_ms, MS_MAX / 1000.0)
     if name == sites.SITE_LOSS and places:
         return _place_loss(cluster, sites.server_places(places, cluster.nodes), unit_ms)
-    return _BUILTIN[name](cluster, unit_ms)
-
-
-def events_with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
-    """Return the events that a built-in scenario had before 0.10.0, or None if they are unchanged.
-
-    Those releases counted learners towards a majority.
-    """
-    from msgspec.structs import replace
-
-    if not cluster.learners or name not in (sites.SITE_LOSS, "partition-heal"):
-        return None
-    earlier = tables(name, replace(cluster, learners=()), unit_ms)["scenario"]["event"]
-    return None if earlier == tables(name, cluster, unit_ms)["scenario"]["event"] else earlier
-
-
-def infer_unit_ms(name: str, values: Tables, default_ms: float) -> float:
-    """Infer the time unit of a built-in scenario from its stored `values`.
-
-    Releases before 0.6.0 did not store the unit. The result is `default_ms` if the values agree
-    with it, or if they describe another fault.
-    """
-    from raftfast.scenarios.schema import Cluster, check_value
-
-    stored = dict(_leaves(values))
-    cluster = Cluster(nodes=check_value("cluster.nodes", values.get("cluster.nodes")))
-    # Find a value that depends on the unit, by comparing the tables for two units.
-    at_unit_1 = dict(_leaves(_BUILTIN[name](cluster, 1)))
-    at_unit_2 = dict(_leaves(_BUILTIN[name](cluster, 2)))
-    path = next(path for path in at_unit_1 if at_unit_1[path] != at_unit_2[path])
-    time_ms = stored.get(path)
-    if not isinstance(time_ms, int | float) or time_ms <= 0:
-        return default_ms
-    unit_ms: float = round(time_ms / at_unit_1[path], 6)
-    return default_ms if math.isclose(unit_ms, default_ms, abs_tol=1e-6) else unit_ms
-
-
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, Mapping):
-        for name, part in value.items():
-            yield from _leaves(part, f"{path}.{name}")
-    elif isinstance(value, list):
-        for index, part in enumerate(value):
-            yield from _leaves(part, f"{path}.{index}")
-    else:
-        yield path, value
+    return BUILTIN[name](cluster, unit_ms)
 
 
 def _steady(duration_ms: float, *events: Tables) -> Tables:
@@ -279,7 +233,7 @@ def _slow_member(cluster: Cluster, unit_ms: float) -> Tables:
     return {**tables, "scenario": {**tables["scenario"], "writes_per_s": 10}}
 
 
-_BUILTIN: Mapping[str, Callable[[Cluster, float], Tables]] = {
+BUILTIN: Mapping[str, Callable[[Cluster, float], Tables]] = {
     function.__name__[1:].replace("_", "-"): function
     for function in (
         _leader_crash,

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import cycle, islice
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from raftfast.scenarios.schema import (
         Cluster,  # `raftfast --help` imports this module, and must start quickly.
     )
+    from raftfast.scenarios.values.user_values import Layer
 
 SITE_LOSS = "site-loss"
 PLACES = "network.places"
@@ -35,8 +36,12 @@ def lost_place(cluster: Cluster, places: Sequence[str]) -> str:
     return max(sorted(voters), key=voters.__getitem__)
 
 
-def find_place(servers: Sequence[int], cluster: Cluster, places: Sequence[str]) -> str:
-    """Return the place whose running servers are exactly these, or ""."""
+def place_taken_down(fault: Layer, cluster: Cluster, places: Sequence[str] | None) -> str:
+    """Return the place whose running servers are exactly those that site-loss crashes, or ""."""
+    if not places or fault.fault != SITE_LOSS:
+        return ""
+    events: Any = fault.values["scenario.event"]
+    servers = events[0]["who"]
     return next((place for place in places if servers_in(place, cluster, places) == servers), "")
 
 

@@ -10,7 +10,8 @@ from functools import cache
 from raftfast.errors import InputError, Notice
 from raftfast.scenarios.description import find_preset
 from raftfast.scenarios.diagnostics.corrections import LATEST, behaviour_corrections, preset_flaws
-from raftfast.scenarios.preset import is_before, load, names, packaged_toml
+from raftfast.scenarios.earlier.versions import is_before
+from raftfast.scenarios.preset import load, names, packaged_toml
 from raftfast.scenarios.values.user_values import Layer
 from .spec import Spec
 
@@ -33,7 +34,7 @@ def corrections_since(spec: Spec, version: str) -> list[str]:
 
 @cache
 def _misleading_presets() -> Mapping[str, Mapping[str, str]]:
-    return dict(packaged_toml("earlier_presets.toml")["misleading"])
+    return dict(packaged_toml("earlier/presets.toml")["misleading"])
 
 
 def warn_of_old_presets(spec: Spec, path: str) -> None:

@@ -1,0 +1,1 @@
+"""Rebuilds scenarios as earlier releases built them, for their baselines and sweeps."""

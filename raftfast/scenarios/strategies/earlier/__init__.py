@@ -1,0 +1,1 @@
+"""Recognises the strategies in Python that earlier releases stored."""

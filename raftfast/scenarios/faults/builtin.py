@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from raftfast._util.arguments import is_command
+from raftfast._util.arguments import spelled
 from raftfast._util.error_messages import Origin, suggestions
 from raftfast._util.units import DAY_MS, MS_MAX
 from raftfast._util.wording import joined
@@ -65,7 +65,7 @@ def is_builtin(argument: object) -> bool:
 def check_name(name: str) -> None:
     origin = Origin("scenario")
     if name in ("cold-start", "steady"):
-        remedy = f"-p scenario.kind={name}" if is_command() else f"kind={name!r}"
+        remedy = spelled(f"kind={name!r}", f"-p scenario.kind={name}")
         raise origin.wrong(name, f"a value of scenario.kind, not a built-in scenario; use {remedy}")
     if name not in BUILTIN:
         near = suggestions(str(name), names())

@@ -10,7 +10,8 @@ from scipy import stats
 from raftfast.statistics import breaches, means
 from raftfast.statistics.breaches import Limit
 from raftfast.statistics.differences import UNKNOWN, balance
-from raftfast.statistics.histograms import format_2, packing
+from raftfast.statistics.earlier import format_2
+from raftfast.statistics.histograms import packing
 from raftfast.statistics.histograms.bins import LargeValues
 from raftfast.statistics.intervals import quantile_ranks
 from raftfast.statistics.means import SampleMoments

@@ -19,7 +19,7 @@ from raftfast.statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistic
 from raftfast.statistics.rates import bounds_behind
 from raftfast.sweeps.point_rows import block_rows
 from raftfast.sweeps.specs.spec import Spec
-from .store import RowBlock, Store
+from raftfast.sweeps.storage.store import RowBlock, Store
 
 _MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}
 _INDICATORS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")

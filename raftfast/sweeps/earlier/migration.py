@@ -14,11 +14,11 @@ from math import nan
 from typing import Any
 from zlib import crc32
 
+from raftfast.statistics.earlier.format_2 import samples_to_format_3, to_format_3
 from raftfast.statistics.histograms import rows
-from raftfast.statistics.histograms.format_2 import samples_to_format_3, to_format_3
 from raftfast.statistics.histograms.rows import COUNTS
 from raftfast.sweeps.part import Part
-from .sql_schema import (
+from raftfast.sweeps.storage.sql_schema import (
     FORMAT,
     as_stored,
     part_checksum,

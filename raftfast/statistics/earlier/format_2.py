@@ -22,9 +22,14 @@ import numpy as np
 
 from raftfast._util.array_types import Ints
 from raftfast.core import constants
-from .bins import LargeValues, series_starts
-from .histograms import Histograms
-from .packing import TRIALS_MAX, HistogramFields, inflate, pack_samples
+from raftfast.statistics.histograms.bins import LargeValues, series_starts
+from raftfast.statistics.histograms.histograms import Histograms
+from raftfast.statistics.histograms.packing import (
+    TRIALS_MAX,
+    HistogramFields,
+    inflate,
+    pack_samples,
+)
 
 _VERSION = 2
 _COLUMNS = 17

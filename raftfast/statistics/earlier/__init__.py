@@ -1,0 +1,1 @@
+"""Reads the histograms that earlier releases stored."""

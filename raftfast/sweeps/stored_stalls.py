@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing, suppress
-from functools import lru_cache
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +11,8 @@ import msgspec
 
 from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
-from raftfast.errors import InputError
 from raftfast.scenarios.loading.resolve import names_file
-from raftfast.scenarios.values.distributions import Distribution, is_valid, parse
+from raftfast.scenarios.values.distributions import parse
 from .storage.opening import open_existing
 
 
@@ -32,22 +30,6 @@ def file_contents(for_ms: Mapping[str, Any]) -> dict[str, str]:
         return {}
     distribution = parse(for_ms, Origin("stall_ms"), Path())
     return {"lengths": msgspec.json.encode(distribution).decode()}
-
-
-def stored_lengths(options: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the table of the stalls' lengths, with the stored contents instead of any file."""
-    if "lengths" not in options:
-        return dict(options["for_ms"])
-    return {"mixture": [[1, _decoded(options["lengths"])]]}
-
-
-@lru_cache(maxsize=1)  # All points of a sweep have the same lengths.
-def _decoded(lengths: str) -> Distribution:
-    with suppress(msgspec.DecodeError, RecursionError):
-        distribution = msgspec.json.decode(lengths, type=Distribution)
-        if is_valid(distribution):
-            return distribution
-    raise InputError("the stored lengths of the stalls are damaged; repeat the sweep in a new file")
 
 
 def stall_arguments(stored: Mapping[str, Any] | None) -> dict[str, Any]:

@@ -15,8 +15,8 @@ import raftfast
 from raftfast import InputError, Notice, Rules, Scenario
 from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
-from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.strategies.named_strategies import all_strategies
+from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support import rules
 from tests.support.command import raftfast as run_command
 from tests.support.sweeps import RULES, contents, sweep_of_rules

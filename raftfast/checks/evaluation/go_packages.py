@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from raftfast.checks.baselines.baseline import Baseline
+from raftfast.checks.earlier.baselines import omits_failed_packages
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, Threshold, part_name
 from raftfast.comparisons.elections import CENSORED
 from raftfast.readers.method import Method
-from raftfast.scenarios.earlier.versions import is_before
 from .outcomes import CheckedPackage
-
-_FIRST_RELEASE = "0.9.0"
-"""The baselines of earlier releases do not record failed packages."""
 
 
 def judge_packages(
@@ -24,7 +21,7 @@ def judge_packages(
     `is_gated` is False if the check only creates a baseline.
     """
     earlier = _failed(baseline.methods) if baseline else []
-    is_unrecorded = baseline is not None and is_before(baseline.raftfast.version, _FIRST_RELEASE)
+    is_unrecorded = baseline is not None and omits_failed_packages(baseline.raftfast.version)
     breached = []
     clauses = []
     for package in _failed(methods):

@@ -5,7 +5,7 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
+from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support import shortcuts
 
 

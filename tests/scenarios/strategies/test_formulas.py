@@ -16,8 +16,8 @@ from raftfast.core.protocol.formula import Formula
 from raftfast.core.protocol.formula_bounds import FormulaBounds
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
-from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.strategies import formulas
+from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support.command import raftfast as command
 from tests.support.examples import examples
 from tests.support.rules import FollowerOnRejection

@@ -7,8 +7,8 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Notice, Scenario
-from raftfast.scenarios.diagnostics.corrections import behaviour_corrections
 from raftfast.scenarios.faults import builtin
+from raftfast.sweeps.earlier.corrections import behaviour_corrections
 
 FIRST_SHARD = Path(__file__).parents[2] / "data" / "0.9.0" / "overlaps.db.gz"
 """Points 0 and 2 of SWEEP, as 0.9.0 wrote them. It restarted server 0 at 11 s."""

@@ -7,21 +7,22 @@ import pytest
 
 import raftfast
 from raftfast.sweeps import stall_metrics
-from raftfast.sweeps.storage import meta_table
+from raftfast.sweeps.earlier.outdated_stalls import has_outdated_points
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 OLD, NEW = 0.5, 0.25
 FREQUENT = (200, (100, 1200))
 RARE = (1, (100, 1200))
+MARKS_OF_0_15 = ("faultless figures of point ", "figures with the entries of point ")
+MARKS_OF_0_16 = (*MARKS_OF_0_15, "figures of aged clusters of point ")
 
 
 @pytest.fixture
 def old_sweep(monkeypatch):
     def write(preset, stalls, **keys):
         with monkeypatch.context() as earlier:
-            earlier.setattr(meta_table, "_AGED_PREFIX", "unknown ")
-            earlier.setattr(meta_table, "_RESTED_PREFIX", "also unknown ")
+            earlier.setattr(stall_metrics, "STALL_MARKS", MARKS_OF_0_15)
             earlier.setattr(stall_metrics, "file_contents", lambda _: {})
             earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
             raftfast.sweep(
@@ -34,7 +35,7 @@ def old_sweep(monkeypatch):
 
 def state(result):
     with result:
-        is_outdated = stall_metrics.has_outdated_points(result._store, result.table)
+        is_outdated = has_outdated_points(result._store, result.table)
         return result["failover_ms"][0], is_outdated
 
 
@@ -86,7 +87,7 @@ def test_metrics_of_0_16_are_outdated_if_the_strategy_forgets_slowly(
     formula, is_outdated, monkeypatch
 ):
     with monkeypatch.context() as earlier:
-        earlier.setattr(meta_table, "_RESTED_PREFIX", "unknown ")
+        earlier.setattr(stall_metrics, "STALL_MARKS", MARKS_OF_0_16)
         earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
         vary = {"nodes": [3]}
         raftfast.sweep("paper", "a.db", vary=vary, trials=5, stalls=RARE, strategy=formula).close()

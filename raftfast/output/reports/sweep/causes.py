@@ -13,7 +13,7 @@ from raftfast.scenarios.variations.shared_faults import without_fault
 from raftfast.sweeps.analysis.decision.cells import NEEDLESS
 from raftfast.sweeps.analysis.decision.problems import sampled_points
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
-from raftfast.sweeps.stall_metrics import stalling_scenario
+from raftfast.sweeps.stalling_clusters import stalling_scenario
 from .configuration_names import ConfigurationNames
 from .rejections import stability_assumptions
 

@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import cache
 
 from raftfast.errors import InputError, Notice
 from raftfast.scenarios.description import find_preset
-from raftfast.scenarios.diagnostics.corrections import LATEST, behaviour_corrections, preset_flaws
-from raftfast.scenarios.earlier.versions import is_before
-from raftfast.scenarios.preset import load, names, packaged_toml
+from raftfast.scenarios.preset import load, names
 from raftfast.scenarios.values.user_values import Layer
-from .spec import Spec
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.store import Store
+from .corrections import Preset, Trials, behaviour_corrections, rows_of
 
 _TABLES = ("cluster", "protocol", "scenario", "stop")
 
 
 def corrections_since(spec: Spec, version: str) -> list[str]:
     """Return the names of the corrections since `version` that can change a point."""
-    if not is_before(version, LATEST):
+    if not rows_of(Trials, version):
         return []
     # Building a scenario is slow, so only the points that differ in these tables are examined.
     examples = set(spec.strategy_points())
@@ -32,23 +31,37 @@ def corrections_since(spec: Spec, version: str) -> list[str]:
     return list(dict.fromkeys(corrections))
 
 
-@cache
-def _misleading_presets() -> Mapping[str, Mapping[str, str]]:
-    return dict(packaged_toml("earlier/presets.toml")["misleading"])
+def corrected_points(spec: Spec, store: Store, points: Iterable[int]) -> list[int]:
+    """Return the points that a correction since the file's oldest trials concerns."""
+    if not corrections_since(spec, store.meta.definition()["version"]):
+        return []
+    return list(filter(correction_test(spec, store), points))
+
+
+def correction_test(spec: Spec, store: Store) -> Callable[[int], bool]:
+    """Return a function that says whether such a correction concerns one point."""
+    rows = rows_of(Trials, store.meta.definition()["version"])
+
+    def is_corrected(point: int) -> bool:
+        if not rows:
+            return False
+        scenario = spec.scenario(point)
+        return any(row.concerns(scenario) for row in rows)
+
+    return is_corrected
 
 
 def warn_of_old_presets(spec: Spec, path: str) -> None:
     """Warn if a stored sweep has an earlier version of a preset whose results mislead."""
-    misleading = _misleading_presets()
     for layer in spec.parts.base.all_layers():
         name = find_preset([layer]) or ""
-        flaws = _flaws_at_points(spec, name, layer)
-        if name in misleading and misleading[name]["key"] in layer.values:
-            flaws = [misleading[name]["flaw"]]
-        for flaw in flaws:
-            problem = f"this sweep has an old {name} preset, {flaw}"
-            remedy = "to correct that, repeat the sweep with a new file"
-            warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)
+        for flaw in _flaws_at_points(spec, name, layer):
+            advise_new_file(path, f"this sweep has an old {name} preset, {flaw}")
+
+
+def advise_new_file(path: str, problem: str) -> None:
+    remedy = "to correct that, repeat the sweep with a new file"
+    warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=3)
 
 
 def _flaws_at_points(spec: Spec, name: str, layer: Layer) -> list[str]:
@@ -63,5 +76,5 @@ def _flaws_at_points(spec: Spec, name: str, layer: Layer) -> list[str]:
         with suppress(InputError):  # An invalid point has no results.
             scenario = spec.scenario(point)
             if scenario._real_system.preset == name:
-                flaws += preset_flaws(scenario, today)
+                flaws += [row.notice for row in rows_of(Preset) if row.concerns(scenario, today)]
     return list(dict.fromkeys(flaws))

@@ -1,0 +1,52 @@
+"""Finds the stored stall metrics that a correction has outdated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from raftfast.scenarios.earlier.versions import is_before
+from raftfast.sweeps.storage.point_table import PointTable
+from raftfast.sweeps.storage.store import Store
+from .corrections import STALLS_WITH_FAULT, StallMetrics, rows_of
+from .stall_conditions import StalledSweep
+
+
+def points_with_fault(store: Store, table: PointTable) -> set[int]:
+    """Return the points whose stalls were simulated with the keys of a built-in scenario."""
+    return set(_concerned(store, table, STALLS_WITH_FAULT))
+
+
+def points_without_fault(store: Store) -> set[int]:
+    """Return the points whose stalls were certainly simulated without a built-in scenario."""
+    return store.meta.marked_points(STALLS_WITH_FAULT.mark)
+
+
+def has_outdated_points(store: Store, table: PointTable) -> bool:
+    """Return whether resuming the sweep would correct some stall metrics."""
+    return next(_outdated_points(store, table), None) is not None
+
+
+def points_to_correct(store: Store, table: PointTable, *, has_new_points: bool) -> set[int]:
+    points = set(_outdated_points(store, table))
+    # Values with a fault stay unless they would mix with values without it.
+    if has_new_points or points_without_fault(store):
+        points |= points_with_fault(store, table)
+    return points
+
+
+def stays_precise(store: Store) -> bool:
+    """Return whether the sweep began before there were rough stall metrics."""
+    return is_before(store.meta.definition()["version"], "0.17.0")
+
+
+def _outdated_points(store: Store, table: PointTable) -> Iterator[int]:
+    for correction in rows_of(StallMetrics):
+        if correction is not STALLS_WITH_FAULT:
+            yield from _concerned(store, table, correction)
+
+
+def _concerned(store: Store, table: PointTable, correction: StallMetrics) -> Iterator[int]:
+    unmarked = store.meta.stall_metrics().keys() - store.meta.marked_points(correction.mark)
+    if unmarked and store.meta.stalls():
+        sweep = StalledSweep(table.spec, store.meta)
+        yield from (point for point in unmarked if correction.concerns(sweep, point))

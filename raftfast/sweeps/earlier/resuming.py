@@ -1,0 +1,81 @@
+"""Continues a sweep with the presets, rules and readers with which an earlier release began it."""
+
+from __future__ import annotations
+
+import warnings
+from contextlib import suppress
+from dataclasses import replace
+
+from raftfast._util.arguments import add_argument_hint
+from raftfast.errors import InputError, Notice
+from raftfast.readers import fio
+from raftfast.sweeps.specs.identity import differences
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.specs.time_unit import with_common_unit
+from raftfast.sweeps.storage.store import Store
+from .corrected_points import advise_new_file
+from .corrections import FIO_MAXIMUM, Reader, rows_of
+from .key_rules import has_site_loss_with_places
+
+
+def as_begun(spec: Spec, begun: Spec, store: Store, *, may_read_files: bool) -> Spec | None:
+    """Return the sweep in the form of `begun`, or None if an upgrade cannot explain that form."""
+    with_old_presets = spec.with_presets_of(begun)
+    if not begun.differences(with_old_presets):
+        _warn_of_changed_preset(spec, begun, store.path)
+        return with_old_presets
+    if differs_only_in_layers(begun, with_old_presets):
+        return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
+    if may_read_files and _differs_only_in_longest_sync(store, with_old_presets):
+        problem = f"this sweep began without {FIO_MAXIMUM.notice}, and continues without it"
+        advise_new_file(store.path, problem)
+        parts = replace(begun.parts, trials=spec.trials, adaptive=spec.adaptive)
+        return Spec(parts).with_code(spec.parts.codes)
+    return None
+
+
+def _warn_of_changed_preset(spec: Spec, begun: Spec, path: str) -> None:
+    if changed := differences(begun.identity, spec.identity, ("then", "now")):
+        keys = ", ".join(change.key for change in changed)
+        problem = f"a preset has changed since the sweep began ({keys})"
+        remedy = "continuing with the old preset. To use the current one, give a new file with -o"
+        warnings.warn(f"{path}: {problem}; {add_argument_hint(remedy)}", Notice, stacklevel=2)
+
+
+def differs_only_in_layers(first: Spec, second: Spec) -> bool:
+    """Return whether an earlier release stored the same points with its keys in other layers."""
+    if first.parts.base.keys_win and second.parts.base.keys_win:
+        return False
+    with suppress(InputError):
+        return first.with_code(second.parts.codes).has_points_of(second)
+    return False
+
+
+def lacks_longest_sync(store: Store) -> bool:
+    return FIO_MAXIMUM in rows_of(Reader, store.meta.definition()["version"])
+
+
+def _differs_only_in_longest_sync(store: Store, spec: Spec) -> bool:
+    if not lacks_longest_sync(store):
+        return False
+    with suppress(InputError), fio.without_maximum():
+        reread = Spec(replace(spec.parts, known={}))
+        return not store.spec().differences(reread)
+    return False
+
+
+def warn_of_earlier_rules(spec: Spec, path: str) -> None:
+    base = spec.parts.base
+    if base.keys_win and base.site_is_place:
+        return
+    current = with_common_unit(replace(spec.parts, base=replace(base, keys_win=True)))
+    flaws = []
+    if current.base.time_unit_ms != base.time_unit_ms:
+        flaws.append("the fault grows with the timeout of each point")
+    if Spec(current).do_keys_override_strategy():
+        flaws.append("the strategy overrides explicit keys")
+    if not base.site_is_place and has_site_loss_with_places(spec.parts):
+        flaws.append("site-loss ignores network.places")
+    if flaws:
+        problem = f"this sweep continues as an earlier release began it, so {' and '.join(flaws)}"
+        advise_new_file(path, problem)

@@ -1,0 +1,64 @@
+"""The checks for merging shards that different releases have written."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+
+from raftfast.errors import InputError, Notice
+from raftfast.scenarios.earlier.versions import is_before
+from raftfast.scenarios.schema import TIME_UNIT
+from raftfast.sweeps.specs.identity import differences
+from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.storage.store import Store
+from .corrected_points import corrections_since
+from .resuming import lacks_longest_sync
+
+
+def check_fio_reading(stores: Sequence[Store]) -> None:
+    """Raise InputError if two releases may have read different samples from an unchanged file."""
+    earlier = None
+    later = None
+    for store in stores:
+        if lacks_longest_sync(store):
+            earlier = store
+        else:
+            later = store
+    if earlier is None or later is None:
+        return
+    places = (f"in {earlier.path}", f"in {later.path}")
+    changes = differences(earlier.spec().identity, later.spec().identity, places)
+    if changes and all(change.is_file for change in changes):
+        problem = f"belongs to a different sweep than {later.path} ({changes[0]})"
+        cause = f"if that file is fio's output, {earlier.path} lacks its longest sync"
+        remedy = "so repeat that shard in a new file"
+        raise InputError(f"{problem}; {cause}, {remedy}", source=earlier.path)
+
+
+def warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
+    """Warn if some files were written before a correction that affects them, and some after."""
+    paths = {source.meta.definition()["version"]: source.path for source in sources}
+    if len(paths) == 1:
+        return
+    corrections = {version: corrections_since(spec, version) for version in paths}
+    fewest = min(corrections.values(), key=len)
+    for version, names in corrections.items():
+        if missed := [name for name in names if name not in fewest]:
+            problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
+            remedy = "its points may not be comparable with the others, so run that shard again"
+            warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
+
+
+def time_unit_advice(changes: Sequence[str]) -> str:
+    """Return the end of the error for two shards that differ only in their time unit, or ""."""
+    if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
+        return "; to match raftfast 0.5, repeat the new shard with time_unit=own"
+    return ""
+
+
+def keep_oldest_version(shard: Store, merged: Store) -> None:
+    """A resumed sweep finds corrected results by the version of its oldest trials."""
+    version = shard.meta.definition()["version"]
+    if is_before(version, merged.meta.definition()["version"]):
+        with merged.file.writing():
+            merged.file.set_meta("version", version)

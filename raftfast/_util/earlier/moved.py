@@ -119,7 +119,7 @@ def current_path(old: str) -> str | None:
     if old in MODULES or folder not in MODULES:
         return MODULES.get(old)
     path = f"{MODULES[folder]}.{name}"
-    file = os.path.join(os.path.dirname(os.path.dirname(__file__)), *path.split("."))
+    file = os.path.join(sys.modules["raftfast"].__path__[0], *path.split("."))
     return path if name.islower() and os.path.isfile(f"{file}.py") else None
 
 

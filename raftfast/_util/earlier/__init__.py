@@ -1,0 +1,1 @@
+"""Keeps the import paths and the pickles of earlier releases working."""

@@ -9,7 +9,7 @@ from dataclasses import replace
 from raftfast._util.arguments import add_argument_hint
 from raftfast.errors import InputError, Notice
 from raftfast.readers import fio
-from raftfast.sweeps.specs.identity import differences
+from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
 from raftfast.sweeps.storage.store import Store

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from raftfast.errors import InputError, Notice
 from raftfast.scenarios.earlier.versions import is_before
 from raftfast.scenarios.schema import TIME_UNIT
-from raftfast.sweeps.specs.identity import differences
+from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import corrections_since

@@ -10,7 +10,7 @@ from raftfast.errors import InputError
 from raftfast.scenarios.loading.layers import merge_layers
 from raftfast.scenarios.systems.setting_values import in_force
 from raftfast.scenarios.values.user_values import SETTINGS, Layer
-from raftfast.sweeps.specs.identity import KeyChange
+from raftfast.sweeps.specs.key_changes import KeyChange
 
 if TYPE_CHECKING:
     from raftfast.checks.baselines.record import Record

@@ -136,7 +136,7 @@ def headline(seconds: Mapping[str, float]) -> str:
     first = next(iter(seconds.values()))
     trials_s = {
         "Cold start": first,
-        "The same, without vectorisation": seconds[EVERY_EVENT],
+        "The same, in the event loop": seconds[EVERY_EVENT],
         "The same, without a compiler": seconds[INTERPRETED],
         "etcd, leader crash": seconds["leader crash, etcd-3.5"],
         "The same, with a measured disk and network": seconds[MEASURED_FAILOVER],
@@ -148,7 +148,7 @@ def headline(seconds: Mapping[str, float]) -> str:
         "",
         f"A cold start is {rounded(seconds[IN_C] / first)} times as fast as in a scalar C program, "
         f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as in SimPy.",
-        f"Without vectorisation, it takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as "
+        f"In the event loop, it takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as "
         "long as in C.",
         "A sweep of 2,000 etcd configurations, with 10,000 crashes each, takes "
         f"{rounded(seconds[MIXED_SWEEP])} s.",

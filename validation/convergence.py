@@ -1,6 +1,6 @@
 """Searches every preset for faults under which elections do not converge, and prints a table.
 
-With --update, it replaces the table in docs/background/convergence.md.
+With --update, it replaces the table in validation/CONVERGENCE.md.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from raftfast import Scenario
 from raftfast.ranking.convergence import FLAPS, NO_LEADER, search
 from raftfast.scenarios import preset
 
-PAGE = Path(__file__).parents[1] / "docs" / "background" / "convergence.md"
+PAGE = Path(__file__).with_name("CONVERGENCE.md")
 RULE = "|---|---|---|\n"
 CONFIRMED = {
     ("gist-2015", "S0 led; nothing fails; nobody writes"),

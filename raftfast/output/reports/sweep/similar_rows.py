@@ -1,4 +1,8 @@
-"""Finds the configurations of a large sweep that differ only in keys of little effect."""
+"""Finds the configurations of a large sweep that differ only in keys of little effect.
+
+Such a key changes the best configuration's result by at most 10 %, over all its values and in every
+condition.
+"""
 
 from __future__ import annotations
 

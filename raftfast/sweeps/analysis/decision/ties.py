@@ -1,4 +1,7 @@
-"""Finds the configurations that may be as good as the winner of a sweep."""
+"""Finds the configurations that may be as good as the winner of a sweep.
+
+The conditions are tested at a level of 5 %, with Bonferroni's correction.
+"""
 
 from __future__ import annotations
 

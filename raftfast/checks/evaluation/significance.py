@@ -1,4 +1,11 @@
-"""Chooses the test that decides whether a metric breaches a threshold."""
+"""Chooses the test that decides whether a metric breaches a threshold.
+
+In a small sample, an upper threshold on the mean or the median is also breached if an exact
+one-sided rank test shows that the new times exceed the old times plus the tolerance. These tests
+share a level of 2.5 %, so five rounds on each side suffice for up to six benchmarks. The rank test
+matters if the times have a heavy tail, and `python validation/intervals.py ranks` measures what it
+adds.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Compares sets of measured elections, giving each metric a p-value and a verdict."""
+"""Compares sets of measured elections, giving each metric a p-value and a verdict.
+
+Samples of measured times are small, and a correction for many rows would leave them all undecided.
+The rows that can decide the overall verdict are therefore corrected only for each other. These rows
+are the medians, or the mean if the times are means themselves, and the rates of failures, incidents
+and leader changes that occurred. All other rows are corrected for the number of all rows.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ A *line* of the grid consists of the points that differ only in one axis. The tr
 show how the errors are correlated. All estimates and standard errors still come from the results
 file. Without stored samples, the trials are replayed, but only for an effect that may be due to
 chance. A replay counts only if it has the stored digest, and code is never replayed.
+
+The interval stays unpaired if a few trials dominate the differences, if trials are censored, if the
+points differ in their seeds or numbers of trials, or if several keys are sampled together.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ members were campaigning or down. Members that are all down report nothing, so `
 such an outage from the times at which they stopped and started.
 
 A leader that is deposed at once is a *brief* leader, and does not end an outage.
+
+"At once" means within one election timeout, or within 1 s.
 """
 
 from __future__ import annotations

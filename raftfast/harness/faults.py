@@ -1,4 +1,10 @@
-"""Injects the faults into a real cluster, and waits until the history shows their outcome."""
+"""Injects the faults into a real cluster, and waits until the history shows their outcome.
+
+A fixed wait before each fault would fix the phase of the heartbeats. A `settle_s` range narrower
+than a fifth of a failover is therefore widened, and a new leader is watched for at least four times
+`hold_ms`. If the leader survives a pause of `--stall-ms`, raftfast forces an election before the
+next pause, because many systems draw new timeouts only in a new term.
+"""
 
 from __future__ import annotations
 

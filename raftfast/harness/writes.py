@@ -1,4 +1,8 @@
-"""Runs a system's `write` command repeatedly, until one attempt succeeds."""
+"""Runs a system's `write` command repeatedly, until one attempt succeeds.
+
+An attempt does not wait for earlier attempts. The first success or `limit_s` ends all attempts, and
+a replaced leader stays away until then.
+"""
 
 from __future__ import annotations
 

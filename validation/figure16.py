@@ -2,7 +2,7 @@
 
     python validation/figure16.py
 
-It prints the table in docs/background/validation.md, which takes about a minute. The figure is in
+It prints the table in validation/RESULTS.md, which takes about a minute. The figure is in
 section 9.3 of the extended paper. The paper does not state the disk latency, the network latency or
 the timer jitter, so the disk and the network were fitted to 150-300 ms, and jitter to 150-150 ms.
 

@@ -1,4 +1,8 @@
-"""Computes the statistics of many samples at once, when no sample has censored trials."""
+"""Computes the statistics of many samples at once, when no sample has censored trials.
+
+Student's t interval is too narrow for rare events. If one event is expected in the whole run, it
+misses the true mean in 37 % of runs, whereas the score interval misses it in 8 %.
+"""
 
 from __future__ import annotations
 

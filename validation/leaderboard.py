@@ -1,4 +1,4 @@
-"""Ranks all named strategies, and writes the results into docs/background/leaderboard.md.
+"""Ranks all named strategies, and writes the results into validation/LEADERBOARD.md.
 
     python validation/leaderboard.py
 
@@ -13,13 +13,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-DOCS = Path(__file__).parents[1] / "docs"
 PRESETS = ("paper", "etcd-3.5")
 
 
 def main() -> None:
     """Replace the block of each preset."""
-    page = DOCS / "background/leaderboard.md"
+    page = Path(__file__).with_name("LEADERBOARD.md")
     for preset in PRESETS:
         command = ["raftfast", "rank", preset, "--suite"]
         arguments = [sys.executable, "-m", *command]

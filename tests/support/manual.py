@@ -16,6 +16,7 @@ from raftfast import cli
 GENERATED = "<!-- Generated from the code by tests/support/manual.py. -->"
 WIDTH = 100
 SHARED_OPTIONS = "Each command below lists those of these options that it accepts."
+EXAMPLES = "`raftfast COMMAND --help` and the [guides](../index.md) also show examples."
 INTRODUCTION = (
     "This page lists the supported API, which you import from `raftfast`. It has the arguments "
     "of each function, and the main members of each class. `help()` also describes a function's "
@@ -75,7 +76,7 @@ def commands_page() -> str:
     shared = _shared_options(contexts)
     formatter = root.make_formatter()
     formatter.write_dl([shared[name] for name in _alphabetical(shared)])
-    parts = ["# Commands", GENERATED, _block(group.get_help(root))]
+    parts = ["# Commands", GENERATED, EXAMPLES, _block(group.get_help(root))]
     parts += ["## Shared options", SHARED_OPTIONS, _block(formatter.getvalue())]
     for context in contexts:
         parts += [f"## {context.info_name}", *_command_parts(context, shared)]
@@ -108,7 +109,7 @@ def _shared_options(contexts: list[click.Context]) -> dict[str, Record]:
 
 
 def _command_parts(context: click.Context, shared: dict[str, Record]) -> list[str]:
-    """Return a command's help without its shared options, and a list of their names."""
+    """Return a command's help without examples and shared options, and those options' names."""
     own_records = []
     shared_names = []
     for name, record in _records(context).items():
@@ -125,7 +126,6 @@ def _command_parts(context: click.Context, shared: dict[str, Record]) -> list[st
     if own_records:
         with formatter.section("Options"):
             formatter.write_dl(own_records)
-    context.command.format_epilog(context, formatter)
     names = ", ".join(f"`{name}`" for name in _alphabetical(shared_names))
     return [_block(formatter.getvalue()), f"[Shared options](#shared-options): {names}."]
 

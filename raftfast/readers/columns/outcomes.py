@@ -1,4 +1,21 @@
-"""Decides which rows of a table are failed elections. See docs/reference/measured-times.md."""
+"""Decides which rows of a table are failed elections. See docs/reference/measured-times.md.
+
+Without --failed-if, these values mark a failure:
+
+- Under a word for success, such as ok or elected: false, no, 0, or a word for failure.
+- Under a word for failure, such as failed or timeout: true, yes or 1; or any message, if other rows
+  have none.
+- Under failures or fails: 1, if the other rows have 0.
+- Under error, errors, err or exception: any message.
+- Under status, status_code, outcome, result, verdict or state: false, no, a word for failure, or an
+  HTTP error.
+- Under exit_code, exit_status, exit, return_code, rc, errno or error_code: any code but 0.
+- Under leader, new_leader, leader_id or winner: false, no, none, null, nil, nobody or -1.
+- Under any other single word: a word for failure, if all other rows have a word for success.
+
+The words for failure are in tables/cells.py. Capitals and separators in a heading do not matter,
+and neither do affixes such as is_ or _reason.
+"""
 
 from __future__ import annotations
 

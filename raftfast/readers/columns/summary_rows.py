@@ -1,4 +1,8 @@
-"""Separates the samples in a column from summary rows, such as totals and averages."""
+"""Separates the samples in a column from summary rows, such as totals and averages.
+
+A summary is recognised by its label, or by a value that equals a statistic of the rows above it. A
+label such as "max" could also name a server, so its value must match as well.
+"""
 
 from __future__ import annotations
 

@@ -10,8 +10,8 @@ from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.etcd.log import EtcdLog, RaftEvent
 from raftfast.tuning.clusters.etcd.term_history import TermHistory
 from raftfast.tuning.clusters.logs.timestamps import LogClock
+from raftfast.tuning.evidence import election_evidence
 from raftfast.tuning.findings import findings
-from raftfast.tuning.inputs import election_evidence
 from raftfast.tuning.output.findings import diagnosis, open_questions
 
 

@@ -4,7 +4,7 @@ A file may hide failed elections, which would make its times look too good. The 
 text among the rows, a tally such as "Failed: 3", and empty lines within a single column. A sign
 causes a warning, or an error if the rest of the file confirms it, as missing run numbers do.
 Irregular empty lines count as empty cells, and a time of 0 is an error unless it is an outage.
-`outcomes`, `summary_rows` and `other_columns` look for the other ambiguities.
+`outcomes`, `summary_rows`, `summary_tables` and `clock_readings` look for the other ambiguities.
 """
 
 from __future__ import annotations
@@ -27,10 +27,12 @@ from raftfast._util.wording import counted, duration, joined
 from raftfast.errors import InputError, Notice
 from . import fio
 from .columns.ambiguities import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
+from .columns.clock_readings import check_no_clock
 from .columns.headings import ChosenColumn, Wanted, column_names, non_time_reason
-from .columns.other_columns import cells_with_units, check_individual_times, check_no_clock
+from .columns.other_columns import cells_with_units
 from .columns.outcomes import Outcomes, as_option
 from .columns.summary_rows import sample_rows
+from .columns.summary_tables import check_individual_times
 from .columns.table_choice import add_outer_cells, choose_table
 from .method import Method, methods_in
 from .reading import Reading, announce

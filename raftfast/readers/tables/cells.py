@@ -154,6 +154,11 @@ def is_unit(cell: str) -> bool:
     return _unit_factor(cell.strip("()[] ").removeprefix("in ")) is not None
 
 
+def is_unit_word(word: str) -> bool:
+    """Return whether a word of a heading is a unit. The only one-letter unit is "s"."""
+    return word == "s" or (word in TIMES_MS and len(word) > 1)
+
+
 def _unit_factor(word: str) -> float | None:
     return None if word.lower() in _IGNORED_UNITS else TIMES_MS.get(word.lower())
 
@@ -277,6 +282,14 @@ def is_number(cell: str) -> bool:
     Cells such as "10.0.0.1" and "1a" are names rather than numbers.
     """
     return cell.isdecimal() or bool(_number_and_unit(cell)[0])
+
+
+def column_values(cells: Sequence[str]) -> list[float]:
+    """Return the number in each cell, or [] unless all cells hold numbers of a usable size."""
+    if not all(map(is_number, cells)):
+        return []
+    numbers = [number[0] for number in numbers_in(cells) if number and abs(number[0]) < 1e100]
+    return numbers if len(numbers) == len(cells) else []
 
 
 def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:

@@ -41,6 +41,7 @@ def check_no_clock(
     remedy = (
         f"write durations instead, or confirm the column with --column {as_option(names, column)}"
     )
+    # Look for a second reading of the same clock, such as the time of each crash.
     for i, name in enumerate(names):
         cells = [row.cell(i) for row in rows]
         is_start = bool(_STARTS.search(name)) and "detect" not in name.lower()
@@ -54,6 +55,7 @@ def check_no_clock(
             if _share_clock(times_ms, [unit_ms * value for value in values], is_start):
                 problem = f"{names[column]} rises with {name}, like two readings of a clock"
                 table.report_ambiguity(f"{problem}; {remedy}", is_confirmed=rises or is_timestamp)
+    # A clock also shows without a second column, if the elections came at regular intervals.
     if has_trend and times_ms[-1] > _CLOCK_MS and pstdev(gaps) < 0.5 * fmean(gaps):
         raise table.file.fail(f"the times rise steadily, like the readings of a clock; {remedy}")
 

@@ -56,7 +56,11 @@ _PERCENTILE = re.compile(r"[pP]\d+[05]")
 def check_individual_times(
     table: TextTable, names: Sequence[str], rows: Sequence[Row], column: int, option: str | None
 ) -> None:
-    """Report rows that look like bins or percentiles. Without an `option` to offer, only warn."""
+    """Report another column that makes the times in `column` look like bins or percentiles.
+
+    Clear signs raise InputError, and weak signs cause a warning. Both offer `option` to confirm the
+    column. If the user has already done so, `option` is None, and clear signs only cause a warning.
+    """
     if len(names) == 1 and column == 0:
         return
     rows = [row for row in rows if is_number(row.cell(column))]
@@ -66,21 +70,22 @@ def check_individual_times(
         cells = [row.cell(i) for row in rows]
         words = set(split_words(name))
         if i == column or len(set(cells)) < 2 or counts_up(cells):
-            continue
+            continue  # A constant or a row number says nothing about the times.
         values = column_values([cell.rstrip("% ") for cell in cells])
-        are_bins = bool(values) and len(set(times)) == len(times)
-        is_count = bool(words & _COUNTS) and words <= _COUNTS | _MAYBE_COUNTS | _RANKS
+        may_be_bins = bool(values) and len(set(times)) == len(times)
+        names_count = bool(words & _COUNTS) and words <= _COUNTS | _MAYBE_COUNTS | _RANKS
         has_steps = len(names) == 2 and _has_even_steps(times, name, cells, values)
-        is_histogram = are_bins and (is_count or has_steps)
+        is_histogram = may_be_bins and (names_count or has_steps)
         is_distribution = is_ordered and (is_histogram or _are_ranks(words, values))
-        is_table = is_distribution or _name_statistics(cells)
-        may_be_table = (is_count and are_bins) or "percentile" in words
-        if is_table or (option and may_be_table):
+        is_clear_sign = is_distribution or _are_statistic_names(cells)
+        is_weak_sign = (names_count and may_be_bins) or "percentile" in words
+        if is_clear_sign or (option and is_weak_sign):
             problem = f"column {name} suggests a table of counts or percentiles"
             remedy = "give a file with one row for each measurement"
             if option:
                 remedy += f", or confirm column {names[column]} with {option}"
-            table.report_ambiguity(f"{problem}; {remedy}", is_table and option is not None)
+            is_error = is_clear_sign and option is not None
+            table.report_ambiguity(f"{problem}; {remedy}", is_error)
 
 
 def check_no_statistics(table: TextTable, names: Sequence[str], column: int) -> None:
@@ -109,6 +114,7 @@ def _can_summarise(table: TextTable, names: Sequence[str], statistic: str, time:
     """Return whether a statistic could describe the elections whose average is headed `time`."""
 
     def typical_ms(name: str, other: str) -> float:
+        """Return a column's median. A heading without a unit takes the `other` heading's unit."""
         words = split_words(_STATISTIC_WORD.sub(" ", f"{name} {other}"))
         unit = next(filter(is_unit_word, words), "ms")
         column = names.index(name)
@@ -127,6 +133,7 @@ def _can_summarise(table: TextTable, names: Sequence[str], statistic: str, time:
 
 
 def _subject(heading: str) -> set[str]:
+    """Return what a heading measures, such as {"failover"} for "mean failover time (ms)"."""
     return set(split_words(_STATISTIC_WORD.sub(" ", heading))) - {"time", "in", *TIMES_MS}
 
 
@@ -137,7 +144,7 @@ def _has_even_steps(
     if len(times) <= 4 or not _is_evenly_spaced(times) or _is_evenly_spaced(values):
         return False
     if times[1] - times[0] < 5 or len(set(cells)) <= 3:
-        return False
+        return False  # The bins would be too narrow, or their counts too much alike.
     return not (COUNTER.fullmatch(name) or unit_words(name))
 
 
@@ -148,7 +155,7 @@ def _are_ranks(heading_words: set[str], values: Sequence[float]) -> bool:
     return len(values) > 2 and bool(heading_words & _RANKS or heading_words <= _MAYBE_COUNTS)
 
 
-def _name_statistics(cells: Sequence[str]) -> bool:
+def _are_statistic_names(cells: Sequence[str]) -> bool:
     """Return whether each cell names a different statistic, such as "mean" or "p95"."""
     patterns = (STATISTIC, STATISTIC_OR_NAME, _PERCENTILE)
     are_names = all(any(pattern.fullmatch(cell) for pattern in patterns) for cell in cells)

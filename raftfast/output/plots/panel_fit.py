@@ -80,7 +80,8 @@ class Panel:
                 handles, names, ncols=columns, bbox_transform=anchor, borderaxespad=0, **how
             )
             box = legend.get_window_extent()
-            if box.x0 >= self.room.x0 and box.height <= _TEXT_SHARE * self.room.height:
+            left = box.x1 - _GROWTH * box.width
+            if left >= self.room.x0 and box.height <= _TEXT_SHARE * self.room.height:
                 return
         legend.remove()
 

@@ -2,6 +2,7 @@
 
 import inspect
 import io
+from contextlib import chdir
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -18,6 +19,7 @@ from raftfast import Failovers, InputError, Notice
 from raftfast.comparisons.failovers import Failover
 from raftfast.output.plots import style
 from raftfast.readers.method import Method
+from tests.support.benchmark_files import autosave, go, write_run
 from tests.support.command import raftfast as command
 from tests.support.figures import assert_fits
 
@@ -27,6 +29,7 @@ LOGS = Path(raftfast.__file__).parent / "clusters/sample"
 FORMULA = r"a $\nothing$ of a cluster with a long name"
 TIMES = np.linspace(200, 400, 60)
 LOWS = [200, 400, 800]
+BENCHMARKS = ["BenchmarkElection/servers=3", "BenchmarkElection/servers=5", "BenchmarkSnapshot"]
 
 
 def run(preset="etcd", **keys):
@@ -55,6 +58,31 @@ def stalls():
     rows = [Failover(None, stall_ms=4 * ms, leader_changed=ms > 300) for ms in TIMES]
     method = Method(fault="pause", stall_ms=(800.0, 1600.0))
     return Failovers("a", "etcd", method, 2.0, None, tuple(rows))
+
+
+def faults():
+    rows = [Failover(ms, stall_ms=900.0, leader_changed=True) for ms in TIMES]
+    rows += [Failover(None, stall_ms=900.0)] * 20
+    method = Method(fault="pause", stall_ms=(900.0, 900.0), for_ms=900.0)
+    return Failovers("a", "etcd", method, 2.0, None, tuple(rows))
+
+
+def benchmarks(function, tool=go, names=BENCHMARKS, file=""):
+    """Call a function with a folder of old runs and one of slower runs, or with a file of each."""
+    with TemporaryDirectory() as folder, chdir(folder):
+        for side, factor in (("old", 1), ("new", 1.5)):
+            for number in range(6):
+                rounds = dict.fromkeys(names, factor * TIMES + number)
+                write_run(f"{side}/{number}.out", tool(rounds))
+        return function(Path("old", file), Path("new", file))
+
+
+def many_means(old, new):
+    return raftfast.compare(*sorted(old.iterdir()), *sorted(new.iterdir()))
+
+
+def checked(old, new):
+    return raftfast.check(measured=new, against=old)
 
 
 def history():
@@ -101,6 +129,17 @@ OTHERS = {
     "trace": (lambda: raftfast.trace("etcd", scenario="leader-crash"), {}),
     "trade-off": (trade_off, {}),
     "check": (lambda: raftfast.check("etcd", thresholds=["mean<1s", "p99<9s"], trials=500), {}),
+    "compared runs": (lambda: benchmarks(raftfast.compare), {}),
+    "checked runs": (lambda: benchmarks(checked), {}),
+    "benchmarks": (lambda: benchmarks(raftfast.compare, file="0.out"), {}),
+    "checked benchmarks": (lambda: benchmarks(checked, file="0.out"), {}),
+    "rounds": (lambda: benchmarks(raftfast.compare, go, BENCHMARKS[:1], "0.out"), {}),
+    "means": (lambda: benchmarks(raftfast.compare, autosave, BENCHMARKS[:1], "0.out"), {}),
+    "many means": (lambda: benchmarks(many_means, autosave, BENCHMARKS[:1]), {}),
+    "many runs": (lambda: benchmarks(checked, go, [f"BenchmarkVote/{n}" for n in range(20)]), {}),
+    "measured faults": (faults, {}),
+    "trace of events": (lambda: raftfast.trace("etcd", scenario="site-loss"), {}),
+    "fit": (lambda: raftfast.compare(TIMES, "paper", trials=500), {}),
     "rank": (leaderboard, {}),
 }
 KINDS = SERIES | OTHERS

@@ -303,7 +303,7 @@ def test_an_event_after_the_first_leader_is_named():
 def test_the_preset_reproduces_the_medians_of_figure_16():
     real_ms = {line: percentiles[49] for line, percentiles in published_ms().items()}
     assert len(real_ms) == 10
-    # docs/background/validation.md explains the lines that agree less well.
+    # validation/RESULTS.md explains the lines that agree less well.
     tolerances = {"150-150": 0.25, "150-151": 0.6, "25-50": 0.1, "12-24": 0.1}
     for line, median_ms in real_ms.items():
         simulated = np.median(simulated_ms(line, 200 if line == "150-150" else 3000))

@@ -1,6 +1,6 @@
 """Published numbers that the engine must reproduce, for the tests and for validation/published.py.
 
-docs/background/validation.md describes the sections.
+validation/RESULTS.md describes the sections.
 """
 
 from __future__ import annotations

@@ -62,9 +62,17 @@ def test_one_lossy_link_breaches_only_what_the_other_links_breach():
     link = {"network.link": [{"from": 0, "to": 1, "loss": 0.05, "one_way": True}], "nodes": 3}
     result = needless(100, **link)
     assert result.status == "undecided"
-    assert "only some links lose messages" in result.words
+    assert "some links lose more messages" in result.words
     assert needless(100, loss=0.04, **link).status == "breached"
     assert needless(100, loss=0.05, nodes=3).status == "breached"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("losses", [(0.05, 0.05, 0.06), (0.06, 0.05, 0.05), (0.05, 0, 0.06)])
+def test_unequal_loss_that_no_leader_escapes_is_a_breach(losses):
+    pairs = zip([(0, 1), (0, 2), (1, 2)], losses, strict=True)
+    links = [{"from": sender, "to": to, "loss": loss} for (sender, to), loss in pairs]
+    assert needless(100, nodes=3, **{"network.link": links}).status == "breached"
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,8 @@ pytestmark = [
 
 EVENTS = "scenario.event"
 RUNNING = {"kind": "steady", "duration_ms": 10_000, "nodes": 3}
+CRASH = {"do": "crash", "who": 0, "at_ms": 100}
+BLOCK = {"do": "block", "from": 1, "to": 2, "at_ms": 100}
 FEW_CHANGES = {"leader_changes.mean": "<= 1"}
 LOSSY = ["paper", "-ploss=0.6", "-n50"]
 DISTANT = ["paper", "-pnodes=3", "-platency=120", "-n50"]
@@ -86,6 +88,15 @@ def test_unequal_loss_that_no_leader_escapes_is_a_breach(losses):
         ({}, {EVENTS: [{"do": "crash", "who": who, "at_ms": 100} for who in (0, 1)]}, 0),
         ({}, {EVENTS: [{"do": "partition", "groups": [[0], [1], [2]], "at_ms": 100}]}, 0),
         ({}, {EVENTS: [{"do": "crash", "who": [0], "at_ms": 100}], "loss": 1}, 3),
+        ({}, {EVENTS: [{**BLOCK, "from": [0, 1, 2], "to": [0, 1, 2]}]}, 0),
+        ({}, {EVENTS: [CRASH, BLOCK]}, 0),
+        ({}, {EVENTS: [CRASH, {**BLOCK, "one_way": True}]}, 0),
+        ({}, {EVENTS: [CRASH, {**BLOCK, "from": "leader", "to": "follower", "at_ms": 2000}]}, 0),
+        ({}, {EVENTS: [CRASH, {"do": "partition", "groups": [[1]], "at_ms": 100}]}, 0),
+        ({}, {EVENTS: [CRASH, {"do": "partition", "groups": [["leader"]], "at_ms": 2000}]}, 0),
+        ({}, {EVENTS: [BLOCK], "loss": 1}, 3),
+        ({}, {EVENTS: [CRASH, {**BLOCK, "from": 0}], "loss": 1}, 3),
+        ({}, {EVENTS: [{**CRASH, "for_ms": 50}, {**BLOCK, "at_ms": 200}], "loss": 1}, 3),
     ],
 )
 def test_a_cluster_must_mostly_have_a_leader_unless_that_is_intended(thresholds, keys, code):

@@ -3,39 +3,79 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 
 from raftfast.scenarios.schema import Event
 from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.values.distributions import median_ms
 
 _SILENCING = ("crash", "pause", "isolate", "disk-stall")
+_CUTTING = ("partition", "block")
 
 
 def loses_majority(scenario: Simulated) -> bool:
     """Return whether the events take down or cut off a majority at the same time."""
-    cluster = scenario.cluster
-    running = set(cluster.voters) & set(cluster.running)
-    spare = len(running) - cluster.votes_needed - (scenario.scenario.kind == "leader-crash")
-    events = scenario.scenario.event
-    if any(_splits_majority(event, len(running), cluster.votes_needed) for event in events):
-        return True
+    faults = [event for event in scenario.scenario.event if event.do in (*_SILENCING, *_CUTTING)]
+    spans = [(event, *_span_ms(event)) for event in faults if event.at_ms is not None]
+    for event in faults:
+        if event.at_ms is not None:
+            at_ms, _ = _span_ms(event)
+            together = [other for other, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
+        elif event.for_ms is None and event.do in _SILENCING:
+            return True  # The event repeats, and without an end it hits every server.
+        else:
+            together = [event]
+        if not _keeps_majority(scenario, together):
+            return True
+    return False
 
-    outages = []
+
+def _span_ms(event: Event) -> tuple[float, float]:
+    at_ms = event.at_ms or 0.0
+    first_ms, last_ms = at_ms if isinstance(at_ms, tuple) else (at_ms, at_ms)
+    length_ms = math.inf if event.for_ms is None else median_ms(event.for_ms)
+    return first_ms, last_ms + length_ms
+
+
+def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
+    """Return whether some voter certainly reaches a majority while all these events hold."""
+    cluster = scenario.cluster
+    voters = set(cluster.voters) & set(cluster.running)
+    if any(_splits_majority(event, len(voters), cluster.votes_needed) for event in events):
+        return False
+    unnamed = int(scenario.scenario.kind == "leader-crash")  # lost servers whose ids are unknown
     for event in events:
-        if event.do not in _SILENCING:
-            continue
-        servers = len(event.who) if isinstance(event.who, tuple) else 1
-        if event.at_ms is None:  # The event repeats, and without an end it hits every server.
-            if event.for_ms is None or servers > spare:
-                return True
-            continue
-        first_ms, last_ms = event.at_ms if isinstance(event.at_ms, tuple) else 2 * (event.at_ms,)
-        length_ms = math.inf if event.for_ms is None else median_ms(event.for_ms)
-        outages.append((first_ms, last_ms + length_ms, servers))
-    return any(
-        sum(servers for first_ms, end_ms, servers in outages if first_ms <= at_ms < end_ms) > spare
-        for at_ms, _, _ in outages
-    )
+        if isinstance(event.who, tuple):
+            voters -= set(event.who)
+        elif any(isinstance(servers, str) for servers in (event.who, event.from_, event.to)):
+            unnamed += 1
+        elif not _has_fixed_sides(event):
+            unnamed += 1  # Such a partition cuts off at least one server.
+    for server in voters:
+        reached = voters.difference(*(_cut_off(server, event, voters) for event in events))
+        if len(reached | {server}) - unnamed >= cluster.votes_needed:
+            return True
+    return False
+
+
+def _cut_off(server: int, event: Event, voters: set[int]) -> set[int]:
+    """Return the voters with which an event certainly keeps a server from exchanging messages."""
+    others: set[int] = set()
+    if isinstance(event.from_, tuple) and isinstance(event.to, tuple):
+        others.update(event.to if server in event.from_ else ())
+        others.update(event.from_ if server in event.to else ())
+    if not _has_fixed_sides(event):
+        return others
+    for group in event.groups:
+        side = voters.intersection(group)
+        others |= voters - side if server in side else side
+    return others
+
+
+def _has_fixed_sides(event: Event) -> bool:
+    if event.groups == "random":
+        return False
+    return all(isinstance(server, int) for group in event.groups for server in group)
 
 
 def _splits_majority(event: Event, voters: int, votes_needed: int) -> bool:

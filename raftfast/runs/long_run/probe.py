@@ -27,7 +27,8 @@ SHORTEST_HEARTBEATS = 12
 DURATION_MS = 1e11
 _TOLERANCE = 0.02
 _SHORT_STALLS = 6  # With fewer, a high percentile of the gaps could ignore them all.
-_SAMPLES = 64  # These heartbeats show the range of timeouts that vary by themselves.
+_SAMPLES = 1024
+"""These heartbeats show the range of timeouts that vary by themselves, even with a polled timer."""
 _NEARBY_HEARTBEATS = 96, 101  # These quiet times should lead to the same election.
 _NOISE = ("network.loss", "network.duplicate", "node.process_ms", "node.drift_ppm")
 
@@ -52,6 +53,12 @@ class Observation(NamedTuple):
 
     timeouts: Floats
     election: Floats
+
+    @property
+    def varies(self) -> bool:
+        """Whether timeouts change without a fault, so that an election depends on its moment."""
+        longest = (1 + _TOLERANCE) * self.timeouts.min(axis=0)
+        return bool((self.timeouts.max(axis=0) > longest).any())
 
     def is_shorter_than(self, other: Observation) -> bool:
         shortest = (1 - _TOLERANCE) * other.timeouts.min(axis=0)
@@ -89,7 +96,9 @@ class Probe:
         is_too_long = seen.timeouts > (1 + _TOLERANCE) * state.timeouts.max(axis=axis)
         if is_too_short.any() or is_too_long.any():
             return False
-        return not self._has_steady_elections or _have_same_election(seen, state)
+        if state.varies or not self._has_steady_elections:
+            return True
+        return _have_same_election(seen, state)
 
     @cached_property
     def _repeats(self) -> bool:

@@ -6,10 +6,13 @@ import json
 from itertools import product
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import raftfast
+from raftfast.core.constants import COLUMNS_SIZE
 from raftfast.runs.leader_problems import leader_problem
+from raftfast.runs.long_run import collapse
 from raftfast.scenarios.preset import names
 from tests.support.command import raftfast as command
 
@@ -196,3 +199,16 @@ def test_a_changed_long_value_shows_its_difference(template):
     raftfast.check("paper", trials=2, formula=before, save="b.json")
     with pytest.raises(raftfast.RaftfastError, match=r"1\.25.* in the baseline, .*1\.75"):
         raftfast.check("paper", trials=2, formula=after, against="b.json")
+
+
+@pytest.mark.parametrize(("nodes", "expected"), [(99, [8, 40]), (101, [8])])
+def test_a_huge_cluster_gets_few_further_elections(nodes, expected, monkeypatch):
+    counts = []
+
+    def deposing_run(scenario, trials):
+        counts.append(trials)
+        return np.full((COLUMNS_SIZE, trials), 5)
+
+    monkeypatch.setattr(collapse, "_run", deposing_run)
+    assert collapse.find_early_deposals.__wrapped__(raftfast.Scenario.of("paper", nodes=nodes))
+    assert counts == expected

@@ -94,3 +94,15 @@ def test_metrics_of_0_16_are_outdated_if_the_strategy_forgets_slowly(
     monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [NEW] * 12)
     assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
     assert state(raftfast.sweep("a.db")) == (NEW if is_outdated else OLD, False)
+
+
+@pytest.mark.parametrize("files", [["old.db", "rough.db"], ["rough.db", "old.db"]])
+@pytest.mark.parametrize(("stalls", "expected"), [(FREQUENT, NEW), (RARE, OLD)])
+def test_a_merge_prefers_a_precise_value_unless_it_is_outdated(
+    old_sweep, monkeypatch, files, stalls, expected
+):
+    old_sweep("etcd", stalls)
+    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 0)
+    raftfast.sweep("etcd", "rough.db", vary={"nodes": [3]}, trials=5, stalls=stalls).close()
+    with raftfast.merge("all.db", files) as merged:
+        assert merged._store.meta.stall_metrics()[0][0] == expected

@@ -6,9 +6,15 @@ import warnings
 from contextlib import suppress
 from dataclasses import replace
 
+import msgspec
+
 from raftfast._util.arguments import add_argument_hint
+from raftfast.core.config import EngineConfig
 from raftfast.errors import InputError, Notice
 from raftfast.readers import fio
+from raftfast.runs.engine_config import engine_config
+from raftfast.scenarios.scenario import TOP_TABLES
+from raftfast.scenarios.simulated import Simulated
 from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
@@ -16,6 +22,8 @@ from raftfast.sweeps.storage.store import Store
 from .corrected_points import advise_new_file
 from .corrections import FIO_MAXIMUM, Reader, rows_of
 from .key_rules import has_site_loss_with_places
+
+_OTHER_TABLES = [name for name in TOP_TABLES if name != "protocol"]
 
 
 def as_begun(spec: Spec, begun: Spec, store: Store, *, may_read_files: bool) -> Spec | None:
@@ -35,11 +43,34 @@ def as_begun(spec: Spec, begun: Spec, store: Store, *, may_read_files: bool) -> 
 
 
 def _warn_of_changed_preset(spec: Spec, begun: Spec, path: str) -> None:
-    if changed := differences(begun.identity, spec.identity, ("then", "now")):
+    changed = differences(begun.identity, spec.identity, ("then", "now"))
+    if changed and not is_simulated_alike(begun.with_code(spec.parts.codes), spec):
         keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
         warnings.warn(f"{path}: {problem}; {add_argument_hint(remedy)}", Notice, stacklevel=2)
+
+
+def is_simulated_alike(first: Spec, second: Spec) -> bool:
+    """Return whether two versions of a sweep's presets give the engine the same numbers."""
+    compared = set()
+    for point in range(first.size):
+        try:
+            one, other = first.simulated(point), second.simulated(point)
+        except InputError:
+            return False
+        if any(getattr(one, name) != getattr(other, name) for name in _OTHER_TABLES):
+            return False
+        inputs = one.protocol, other.protocol, one.timeouts
+        if inputs not in compared and _config_without_code(one) != _config_without_code(other):
+            return False
+        compared.add(inputs)
+    return True
+
+
+def _config_without_code(simulated: Simulated) -> EngineConfig:
+    timeouts = msgspec.structs.replace(simulated.timeouts, strategy=None, code=None)
+    return engine_config(replace(simulated, timeouts=timeouts))
 
 
 def differs_only_in_layers(first: Spec, second: Spec) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Sequence
+from contextlib import suppress
 
 from raftfast.errors import InputError, Notice
 from raftfast.scenarios.earlier.versions import is_before
@@ -12,7 +13,7 @@ from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import corrections_since
-from .resuming import lacks_longest_sync
+from .resuming import differs_only_in_layers, is_simulated_alike, lacks_longest_sync
 
 
 def check_fio_reading(stores: Sequence[Store]) -> None:
@@ -49,9 +50,25 @@ def warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
             warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
 
 
-def time_unit_advice(changes: Sequence[str]) -> str:
-    """Return the end of the error for two shards that differ only in their time unit, or ""."""
-    if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
+def are_equivalent(first: Spec, second: Spec) -> bool:
+    """Return whether two releases have stored the same points in different ways."""
+    if _differ_only_in_presets(first, second):
+        return is_simulated_alike(first, second)
+    return differs_only_in_layers(first, second)
+
+
+def _differ_only_in_presets(first: Spec, second: Spec) -> bool:
+    with suppress(InputError):
+        return not first.differences(second.with_presets_of(first))
+    return False
+
+
+def upgrade_advice(first: Spec, second: Spec) -> str:
+    """Return the end of the error for two shards whose releases explain their difference, or ""."""
+    if _differ_only_in_presets(first, second):
+        return "; raftfast has corrected the preset, so repeat the older shard in a new file"
+    changes = differences(first.identity, second.identity, ("", ""))
+    if [change.key for change in changes] == [TIME_UNIT]:
         return "; to match raftfast 0.5, repeat the new shard with time_unit=own"
     return ""
 

@@ -73,7 +73,7 @@ class Template:
     def __init__(self, scenario: Scenario, name: str) -> None:
         self.table = getattr(scenario, name)
         self._name = name
-        self._layers = scenario._resolved.given.layers[1:]
+        self._layers = scenario._resolved.given.above_defaults
 
     def changed(self, layer: Layer) -> Any:
         """Return the table with the layer's values, or None if other keys depend on them.

@@ -87,7 +87,8 @@ def _are_parts(
         return False
     if any(whole % 1 for whole in wholes) or max(remainders) * small_ms >= large_ms:
         return False
-    # One column may merely repeat the other, rounded.
+    # One column may merely repeat the other, rounded. Units below 1 ms are exempt: they are usual
+    # for a remainder, as in secs and nanos, where short times match the rounding by chance.
     rounded = [round(remainder * small_ms / large_ms) for remainder in remainders]
     is_copy = small_ms >= 1 and list(wholes) == rounded
     return not is_copy

@@ -129,7 +129,7 @@ class Outcomes:
             is_needed = len(self.names) > 1 and not self.table.file.is_json
             problem = f"has no column {heading} for --failed-if {criterion[0]}"
             remedy = f"give --failed-if none, or name one of {listed(self.names)}"
-            self.table.report_ambiguity(f"{problem}; {remedy}", is_confirmed=is_needed)
+            self.table.report_ambiguity(f"{problem}; {remedy}", is_error=is_needed)
             return None
         cells = [row.cell(column) for row in self.rows]
         distinct = set(cells)
@@ -190,23 +190,19 @@ class Outcomes:
         if confirmed:
             count, value = min(confirmed)
             where = f"{counted(count, 'row')}, whose times are far from all others"
-            self._report_suspect(name, value, where, is_confirmed=True)
+            self._report_suspect(name, value, where, is_error=True)
         elif suggested and not failed:
             count, value = min(suggested)
             self._report_suspect(name, value, counted(count, "row"))
 
-    def _report_suspect(
-        self, name: str, value: str, where: str, is_confirmed: bool = False
-    ) -> None:
+    def _report_suspect(self, name: str, value: str, where: str, is_error: bool = False) -> None:
         problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
         criterion = quoted(f"{name}={value}")
         remedy = f"if so, add --failed-if {criterion}; {_ORDINARY_REMEDY}"
         if self.is_latency:
             remedy = "if so, delete these rows"
-            is_confirmed = False
-        self.table.report_ambiguity(
-            f"{problem} may mark a failure in {where}; {remedy}", is_confirmed
-        )
+            is_error = False
+        self.table.report_ambiguity(f"{problem} may mark a failure in {where}; {remedy}", is_error)
 
 
 def column_named(heading: str, names: Sequence[str]) -> int | None:

@@ -40,7 +40,7 @@ _RANKS = {
     "share",
     "proportion",
 }
-_MAYBE_COUNTS = {"n", "p", "q", "samples", "elections", "runs", "trials", "hits", "total", "num"}
+_COUNTS_OR_RANKS = {"n", "p", "q", "samples", "elections", "runs", "trials", "hits", "total", "num"}
 _EXTREME = re.compile(r"min|max", re.IGNORECASE)
 _STATISTIC_WORD = re.compile(
     r"(?:(?<![A-Za-z])|(?<=[a-z])(?=[A-Z]))"  # A word begins, also in camelCase.
@@ -50,7 +50,13 @@ _STATISTIC_WORD = re.compile(
 _AVERAGE = re.compile(r"mean|av|med|p?50", re.IGNORECASE)
 _UPPER_END = re.compile(r"max|p?9|p100", re.IGNORECASE)
 _AVERAGES_RATIO_MAX = 3  # Even split votes hardly move a mean further from its median.
-_PERCENTILE = re.compile(r"[pP]\d+[05]")
+_PERCENTILE = re.compile(r"[pP]\d+[05]")  # Other labels, such as p1 or p12, may name processes.
+# By convention, a histogram without a telling heading has at least these dimensions.
+_BINS_MIN = 5
+_BIN_WIDTH_MIN = 5
+_DISTINCT_COUNTS_MIN = 4
+_RANKS_MIN, _EVEN_RANKS_MAX = 3, 20  # Percentiles in steps of 5 % fill 20 rows.
+_EVEN_GAPS_RATIO_MAX = 1.05  # Rounding makes equal steps differ slightly.
 
 
 def check_individual_times(
@@ -72,13 +78,14 @@ def check_individual_times(
         if i == column or len(set(cells)) < 2 or counts_up(cells):
             continue  # A constant or a row number says nothing about the times.
         values = column_values([cell.rstrip("% ") for cell in cells])
+        # A histogram lists each time once, beside a count.
         may_be_bins = bool(values) and len(set(times)) == len(times)
-        names_count = bool(words & _COUNTS) and words <= _COUNTS | _MAYBE_COUNTS | _RANKS
-        has_steps = len(names) == 2 and _has_even_steps(times, name, cells, values)
-        is_histogram = may_be_bins and (names_count or has_steps)
-        is_distribution = is_ordered and (is_histogram or _are_ranks(words, values))
+        has_counts = may_be_bins and _names_count(words)
+        has_steps = may_be_bins and len(names) == 2 and _has_even_steps(times, name, cells, values)
+        # Histograms and percentiles are sorted by time. In other tables, a heading proves little.
+        is_distribution = is_ordered and (has_counts or has_steps or _are_ranks(words, values))
         is_clear_sign = is_distribution or _are_statistic_names(cells)
-        is_weak_sign = (names_count and may_be_bins) or "percentile" in words
+        is_weak_sign = has_counts or "percentile" in words
         if is_clear_sign or (option and is_weak_sign):
             problem = f"column {name} suggests a table of counts or percentiles"
             remedy = "give a file with one row for each measurement"
@@ -137,22 +144,29 @@ def _subject(heading: str) -> set[str]:
     return set(split_words(_STATISTIC_WORD.sub(" ", heading))) - {"time", "in", *TIMES_MS}
 
 
+def _names_count(heading_words: set[str]) -> bool:
+    """Return whether a heading counts measurements, unlike a heading such as "retry count"."""
+    other_words = heading_words - _COUNTS - _COUNTS_OR_RANKS - _RANKS
+    return bool(heading_words & _COUNTS) and not other_words
+
+
 def _has_even_steps(
     times: Sequence[float], name: str, cells: Sequence[str], values: Sequence[float]
 ) -> bool:
     """Return whether the times rise like bins, beside a column `name` that could hold counts."""
-    if len(times) <= 4 or not _is_evenly_spaced(times) or _is_evenly_spaced(values):
+    if len(times) < _BINS_MIN or not _is_evenly_spaced(times) or _is_evenly_spaced(values):
         return False
-    if times[1] - times[0] < 5 or len(set(cells)) <= 3:
+    if times[1] - times[0] < _BIN_WIDTH_MIN or len(set(cells)) < _DISTINCT_COUNTS_MIN:
         return False  # The bins would be too narrow, or their counts too much alike.
     return not (COUNTER.fullmatch(name) or unit_words(name))
 
 
 def _are_ranks(heading_words: set[str], values: Sequence[float]) -> bool:
     """Return whether a column seems to hold the ranks of a table of percentiles."""
-    if len(values) > 20 and _is_evenly_spaced(values):
+    if len(values) > _EVEN_RANKS_MAX and _is_evenly_spaced(values):
         return False  # Sorted samples beside their ranks are still individual times.
-    return len(values) > 2 and bool(heading_words & _RANKS or heading_words <= _MAYBE_COUNTS)
+    names_rank = bool(heading_words & _RANKS) or heading_words <= _COUNTS_OR_RANKS
+    return names_rank and len(values) >= _RANKS_MIN
 
 
 def _are_statistic_names(cells: Sequence[str]) -> bool:
@@ -164,4 +178,4 @@ def _are_statistic_names(cells: Sequence[str]) -> bool:
 
 def _is_evenly_spaced(values: Sequence[float]) -> bool:
     gaps = [b - a for a, b in pairwise(values)]
-    return len(gaps) > 1 and 0 < max(gaps) < 1.05 * min(gaps)
+    return len(gaps) > 1 and 0 < max(gaps) < _EVEN_GAPS_RATIO_MAX * min(gaps)

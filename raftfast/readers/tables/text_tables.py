@@ -119,10 +119,10 @@ class TextTable:
         return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
 
     def report_ambiguity(
-        self, problem: str, is_confirmed: bool = False, line: int | None = None
+        self, problem: str, is_error: bool = False, line: int | None = None
     ) -> None:
-        """Raise InputError if the data confirm the problem, and otherwise keep it for `warn`."""
-        if is_confirmed:
+        """Raise InputError if `is_error`, and otherwise keep the problem for `warn`."""
+        if is_error:
             raise self.file.fail(problem, line)
         self.ambiguities.append(problem)
 

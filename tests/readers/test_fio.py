@@ -79,3 +79,13 @@ def test_a_missing_number_of_syncs_is_reported(counts, is_assumed, monkeypatch):
     monkeypatch.setattr(fio, "announce", readings.append)
     sync_percentiles(f"{TEXT} issued rwts: total={counts}", "fio")
     assert ("one sync for each write is assumed" in str(readings[0])) == is_assumed
+
+
+@pytest.mark.parametrize(
+    ("printed", "counted"),
+    [(25599, 25600), (25596, 25600), (25601, 25600), (12799, 12799), (12801, 12801)],
+    ids=["one job", "four jobs", "loops", "every second write", "every second write in loops"],
+)
+def test_the_writes_are_counted_if_each_is_synced(printed, counted):
+    text = f"sync (msec): min=1, max=1800\n{TEXT} issued rwts: total=0,25600,0,0 short={printed},0"
+    assert fio.maximum_fraction(text, sync_percentiles(text, "fio")) == 1 / counted

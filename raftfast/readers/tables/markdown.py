@@ -3,29 +3,37 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+from raftfast.errors import InputError
 from raftfast.readers.text_files import TextFile
+from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number
 from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
-_TITLE = re.compile(r"#{1,6} +(?!\|)(.*)")
+_TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
+_SEPARATOR = re.compile(r"[,;|\t]")
+_CELL_WORDS_MAX = 3  # A line with longer cells is a sentence.
 _TABLES_MAX = 100  # Each table takes a pass over the file.
 
 
 @dataclass
 class _Section:
-    """A table and its text, from its title to the next title or table. Lines count from 0.
+    """A table and the text between its title and the next title. Lines count from 0.
 
     Attributes:
         headings: The cells of the header row, or nothing if the section has only text.
         rows: The lines of the table.
-        text: The other lines.
+        text: The other lines. All tables below one title share this list.
+        outer: The `text` of this section and of the sections around it, by their title's level.
     """
 
     title: str = ""
     headings: tuple[str, ...] = ()
     rows: list[int] = field(default_factory=list)
     text: list[int] = field(default_factory=list)
+    outer: dict[int, list[int]] = field(default_factory=dict)
 
 
 def has_markdown_table(file: TextFile) -> bool:
@@ -35,23 +43,48 @@ def has_markdown_table(file: TextFile) -> bool:
 def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     """Return the tables of a file for which `has_markdown_table` holds, named by their titles.
 
-    Tables with the same headings are pooled. Sections without a table belong to all tables.
+    Tables with the same headings are pooled. Numbers outside the tables may form a further table.
+    The text of a section belongs to all tables if the section has no measurements of its own.
     """
     file.check_lines()
     file.check_cells(sum(line.count("|") for line in file.lines))
+    sections = _sections(file.lines)
     by_headings: dict[tuple[str, ...], list[_Section]] = {}
-    for section in _sections(file.lines):
-        by_headings.setdefault(section.headings, []).append(section)
-    shared = by_headings.pop((), [])
+    for section in sections:
+        if section.headings:
+            by_headings.setdefault(section.headings, []).append(section)
     if len(by_headings) > _TABLES_MAX:
         raise file.fail(f"has over {_TABLES_MAX} different tables; keep the table with the times")
-    tables = [_table(file, [*shared, *own], spaces) for own in by_headings.values()]
+
+    measured = [section for section in sections if _count_measurements(file, section)]
+    all_text = _lines_in(section.text for section in sections)
+    shared_text = all_text - _lines_in(section.text for section in measured)
+    tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
+    titles = [own[0].title for own in by_headings.values()]
+    # A few numbers beside a longer table are only remarks.
+    plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
+    table_rows = sum(_count_measurements(file, section) for section in measured)
+    if plain_rows > max(1, table_rows):
+        with suppress(InputError):  # The text need not be a table.
+            tables.append(split_table(_keep_lines(file, all_text), spaces=spaces))
+            titles.append("")
+    if all(table.is_hidden for table in tables):
+        # Read the whole file, so that settings do not stand in for times in an unknown form.
+        return [split_table(file, spaces=spaces)]
     if len(tables) == 1:
         return tables
-    titles = [own[0].title for own in by_headings.values()]
     for number, (table, title) in enumerate(zip(tables, titles, strict=True), 1):
         table.name = title if title and titles.count(title) == 1 else f"table {number}"
+    _add_settings_as_titles(tables)
     return tables
+
+
+def _add_settings_as_titles(tables: list[TextTable]) -> None:
+    """Treat settings above a single column like any other text there, which may name its unit."""
+    settings = [row for table in tables if table.is_hidden for row in table.rows if row.is_text]
+    for table in tables:
+        if table.width == 1:
+            table.titles += [row.text for row in settings if row.line < table.rows[0].line]
 
 
 def _is_header_row(lines: tuple[str, ...], at: int) -> bool:
@@ -63,38 +96,104 @@ def _is_header_row(lines: tuple[str, ...], at: int) -> bool:
 
 
 def _sections(lines: tuple[str, ...]) -> list[_Section]:
-    sections = [_Section()]
+    preamble: list[int] = []
+    sections = [_Section(text=preamble, outer={0: preamble})]
     headings: tuple[str, ...] = ()
+    width = 0  # The number of cells in the last row.
     for at, line in enumerate(lines):
         is_header_row = _is_header_row(lines, at)
         title = _TITLE.match(line)
         if title:
-            sections.append(_Section(clean_cell(title[1])))
+            sections.append(_next_section(sections[-1], clean_cell(title[2]), level=len(title[1])))
         elif is_header_row and sections[-1].rows:
-            sections.append(_Section(sections[-1].title))
+            sections.append(replace(sections[-1], rows=[]))
         section = sections[-1]
         if is_header_row:
-            cells = line.strip(" \t|").lower().split("|")
-            headings = tuple(map(clean_cell, cells))
-        is_row = is_header_row or line.lstrip().startswith("|")
+            headings = tuple(_cells(line.lower()))
+        is_row = is_header_row or (not title and _can_continue(line, width))
         follows_row = section.rows[-1:] == [at - 1] and line.strip()
         if headings and (is_row or follows_row):
             section.headings = headings  # Rows without a header row continue the last table.
             section.rows.append(at)
+            width = len(_cells(line))
         elif line.strip() and not is_markdown_line(line):
             section.text.append(at)
     return sections
 
 
-def _table(file: TextFile, sections: list[_Section], spaces: bool) -> TextTable:
+def _next_section(previous: _Section, title: str, level: int) -> _Section:
+    section = _Section(title)
+    section.outer = {above: text for above, text in previous.outer.items() if above < level}
+    section.outer[level] = section.text
+    return section
+
+
+def _cells(line: str) -> list[str]:
+    return [clean_cell(cell) for cell in line.strip(" \t|").split("|")]
+
+
+def _can_continue(line: str, width: int) -> bool:
+    """Return whether a line is a row of the last table, even below a blank line or a comment."""
+    if line.lstrip().startswith("|"):
+        return True
+    if not line.strip() or ("|" not in line and width > 1):
+        return False
+    # Ask for a value, because a sentence or a shell command may also contain a bar.
+    return any(is_number(cell) or NEVER.fullmatch(cell) for cell in _cells(line))
+
+
+def _is_plain_row(line: str) -> bool:
+    """Return whether a line outside the tables holds values, such as "212" or "1,etcd,212"."""
+    values, _, _ = line.partition("#")
+    cells = [cell.split() for cell in _SEPARATOR.split(values)]
+    words = [word for cell in cells for word in cell]
+    if words and all(is_number(word) for word in words):
+        return True
+    if any(len(cell) > _CELL_WORDS_MAX for cell in cells):
+        return False
+    return any(is_number(" ".join(cell)) for cell in cells)
+
+
+def _count_measurements(file: TextFile, section: _Section) -> int:
+    """Return the number of rows that have a number and are not settings."""
+    if _lists_settings(file, section):
+        return 0
+    rows = (_cells(file.lines[at]) for at in section.rows)
+    return sum(any(is_number(cell) for cell in row) for row in rows)
+
+
+def _lists_settings(file: TextFile, section: _Section) -> bool:
+    """Return whether a table gives a "value" for names, and not for trials or statistics."""
+    if section.headings[1:2] != ("value",):
+        return False
+    for at in section.rows[1:]:
+        label = _cells(file.lines[at])[0]
+        is_statistic = STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label)
+        if is_statistic or re.search(r"\d", label):
+            return False
+    return True
+
+
+def _lines_in(texts: Iterable[list[int]]) -> set[int]:
+    distinct = {text[0]: text for text in texts if text}  # Many sections may share one long text.
+    return {at for text in distinct.values() for at in text}
+
+
+def _keep_lines(file: TextFile, kept: set[int]) -> TextFile:
+    """Empty all other lines instead of removing them, so that errors name the right line."""
+    lines = tuple(line if at in kept else "" for at, line in enumerate(file.lines))
+    return replace(file, lines=lines)
+
+
+def _table(
+    file: TextFile, sections: list[_Section], shared_text: set[int], spaces: bool
+) -> TextTable:
     """Parse the rows of these sections, and keep their text as titles and notes."""
     rows = {at for section in sections for at in section.rows}
-    text = {at for section in sections for at in section.text}
+    text = shared_text | _lines_in(part for section in sections for part in section.outer.values())
     comments = {at for at in text if file.lines[at].startswith("#")}
-    # Empty lines take the place of all others, so that errors name the right line.
-    kept = rows | comments
-    lines = tuple(line if at in kept else "" for at, line in enumerate(file.lines))
-    table = split_table(replace(file, lines=lines), spaces=spaces)
+    table = split_table(_keep_lines(file, rows | comments), spaces=spaces)
+    table.is_hidden = all(_lists_settings(file, section) for section in sections)
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])

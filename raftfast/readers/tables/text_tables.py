@@ -84,7 +84,7 @@ class TextTable:
         fields: The other fields of a JSON document, each as "key: value".
         strays: The rows that were left out, although they are not summaries.
         ambiguities: The warnings to issue if the table is used.
-        is_hidden: Whether the table is a hidden sheet.
+        is_hidden: Whether the table is a hidden sheet, or lists the settings of a Markdown report.
         document: The JSON document that contains the table.
         unselected: The rows of other groups, which still show how the file writes its numbers.
         outer: The fields of the records around each row, if the table joins several JSON lists.

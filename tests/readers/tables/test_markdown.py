@@ -79,3 +79,64 @@ def test_latencies_are_found_in_a_report(tmp_path):
     path.write_text(f"{NEIGHBOURS['wider table']}\n\n{latencies}", "utf-8")
     scenario = Scenario.of("paper", latency={"samples": path})
     assert list(scenario.network.latency_ms.values_ms) == TIMES_MS
+
+
+SETTINGS = {
+    "words": "| OS | Disk |\n|---|---|\n| Linux | SSD |",
+    "numbers": NEIGHBOURS["table of the same width"],
+}
+FORMS = {
+    "table": ("| run | time |\n|---|---|\n", "| {run} | {time} |"),
+    "numbers": ("", "{time}"),
+    "column": ("election\n", "{time}"),
+    "CSV": ("run,system,time\n", "{run},etcd,{time}"),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("settings", SETTINGS)
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "# Failover times (us)\n\n{settings}\n\n{times}",
+        "# Failover times (us)\n\n{settings}\n\n## Results\n\n{times}",
+        "# Setup\n\nAll times in us.\n\n{settings}\n\n# Results\n\n{times}",
+        "{settings}\n\nFailover times (us)\n{times}",
+    ],
+)
+def test_times_and_their_unit_are_found_beside_settings(tmp_path, layout, settings, form):
+    header, row = FORMS[form]
+    rows = [row.format(run=run, time=1000 * time_ms) for run, time_ms in enumerate(TIMES_MS)]
+    report = layout.format(settings=SETTINGS[settings], times=header + "\n".join(rows))
+    assert read(tmp_path, report) == pytest.approx(TIMES_MS)
+
+
+@pytest.mark.parametrize("subtitle", ["", "## Failovers"])
+def test_a_title_applies_to_all_tables_below_it(tmp_path, subtitle):
+    unitless = FAILOVERS.replace("failover_ms", "failover")
+    table = unitless.replace("182", "182000")
+    assert read(tmp_path, "# Times (us)", NEIGHBOURS["wider table"], subtitle, table)[0] == 182
+
+
+def test_a_setting_may_name_the_unit_of_a_single_column(tmp_path):
+    settings = "| setting | value |\n|---|---|\n| times | in us |"
+    assert read(tmp_path, settings, "election\n182000\n151000\n207000") == TIMES_MS[:3]
+
+
+def test_settings_do_not_stand_in_for_unreadable_times(tmp_path):
+    bullets = "\n".join(f"- {time_ms}" for time_ms in TIMES_MS)
+    with pytest.raises(InputError, match="must have 2 columns"):
+        read(tmp_path, "# Times (ms)", SETTINGS["numbers"], bullets)
+
+
+@pytest.mark.filterwarnings("ignore:.*different titles are pooled")
+@pytest.mark.parametrize("gap", ["", "# restarted", "\n#restarted\n", "\nSee `cat log | less`.\n"])
+def test_rows_without_outer_bars_continue_below_a_gap(tmp_path, gap):
+    lines = [line.strip("|") for line in FAILOVERS.splitlines()]
+    lines.insert(5, gap)
+    assert read(tmp_path, "\n".join(lines)) == TIMES_MS
+
+
+def test_a_longer_list_of_numbers_does_not_replace_the_table_of_times(tmp_path):
+    numbers = "\n".join(str(number**2) for number in range(20, 40))
+    assert read(tmp_path, FAILOVERS, "## Appendix", numbers) == TIMES_MS

@@ -25,6 +25,7 @@ from .many_sides import Row, draw_many_sides
 from .style import (
     FAINT,
     draw_interval,
+    limit_x_ticks,
     line_style,
     metric_name,
     new_figure,
@@ -65,7 +66,7 @@ def draw_differences(
     space = margin * (max(extent) - min(extent)) or 1.0
     axes.set_xlim(min(extent) - space, max(extent) + space)
     axes.set_ylim(len(rows) - 0.5, -0.5)
-    axes.locator_params(axis="x", nbins=5)
+    limit_x_ticks(axes, 5)
     axes.axvline(0, color=FAINT, linewidth=1)
     axes.set_title(metric_name(metric, rate_unit="percentage points"))
     if dots:

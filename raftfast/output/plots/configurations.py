@@ -23,6 +23,7 @@ from .style import (
     INK,
     WIDTH_IN,
     has_given_axes,
+    limit_x_ticks,
     new_figure,
     new_panels,
     plain_log_axis,
@@ -190,7 +191,7 @@ def _scale(axes: Axes, values: Floats) -> None:
             axes.set_xscale("symlog", linthresh=10 ** np.floor(np.log10(positive.min())))
             axes.xaxis.set_major_formatter(lambda tick, _: f"{tick:g}")
     else:
-        axes.locator_params(axis="x", nbins=5)
+        limit_x_ticks(axes, 5)
     axes.margins(x=0.12)
     axes.autoscale_view(scaley=False)
 

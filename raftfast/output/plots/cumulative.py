@@ -21,6 +21,7 @@ from .style import (
     INK,
     draw_interval,
     has_given_axes,
+    limit_x_ticks,
     new_figure,
     new_panels,
     plain_log_axis,
@@ -83,7 +84,7 @@ def set_axes(
     if low > 0 and high > _LOG_RATIO * min(np.quantile(times, 0.9) for times in drawn):
         plain_log_axis(axes)
     else:
-        axes.locator_params(axis="x", nbins=7)
+        limit_x_ticks(axes, 7)
         low = max(0.0, low - 0.04 * (high - low))
     axes.set_xlim(low, high or 1.0)
     axes.set_ylim(0, 103)

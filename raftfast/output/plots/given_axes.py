@@ -8,17 +8,16 @@ import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, NamedTuple
 
-import matplotlib
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.axis import Axis
 from matplotlib.figure import Figure
 from matplotlib.text import Text
-from matplotlib.ticker import FixedLocator
 from matplotlib.transforms import Bbox
 
 from raftfast.errors import Notice
+from .dollar_signs import escape, escaping_labels, fixed_ticks
 from .legibility import keep_apart
 from .panel_fit import Panel
 from .style import FINDING, Caller, drawing_for, first_sentences, plain_log_axis
@@ -43,6 +42,7 @@ class _Drawn(Artist):
         self.title = ""
         self.headings = headings
         self.notes: list[Text] = []
+        self.given_labels: set[str] = set()
         self.has_only_series = True
         self.panel: Panel | None = None
         self._hidden: list[Text] = []
@@ -84,10 +84,7 @@ class _View(NamedTuple):
 
     @classmethod
     def of(cls, axis: Axis) -> _View:
-        ticks = {}
-        if isinstance(axis.get_major_locator(), FixedLocator):
-            places = list(axis.get_majorticklocs())
-            ticks = dict(zip(places, axis.get_major_formatter().format_ticks(places), strict=True))
+        ticks = fixed_ticks(axis)
         start, end = axis.get_view_interval()
         return cls((start, end), axis.get_scale() == "log", ticks, axis.get_label_text())
 
@@ -97,9 +94,10 @@ def draw_in(axes: Axes, caller: Caller, draw: Callable[[], Figure]) -> Figure:
     earlier = _drawn_in(axes)
     texts = set(axes.texts)
     legend = axes.get_legend()
+    earlier_handles, _ = axes.get_legend_handles_labels()
     views = {name: _release(axes, name) for name in "xy" if _shows_data(axes, name)}
     try:
-        with drawing_for(caller):
+        with drawing_for(caller), escaping_labels(axes):
             figure = draw()
     finally:
         ticks_agree = [_cover(axes, name, view, bool(earlier)) for name, view in views.items()]
@@ -107,6 +105,10 @@ def draw_in(axes: Axes, caller: Caller, draw: Callable[[], Figure]) -> Figure:
     drawn = earlier or _Drawn(caller.headings)
     drawn.has_only_series &= bool(caller.names)
     drawn.notes += [note for note in axes.texts if note not in texts]
+    if caller.label is None:
+        _escape_new_series(axes, earlier_handles)
+    else:
+        drawn.given_labels.add(caller.label)
     if earlier is None:
         axes.add_artist(drawn)
     else:
@@ -116,13 +118,13 @@ def draw_in(axes: Axes, caller: Caller, draw: Callable[[], Figure]) -> Figure:
 
     has_twin = _clear_titles_of_twins(axes)
     has_own_title = any(axes.get_title(place) not in ("", drawn.title) for place in _TITLE_PLACES)
-    with matplotlib.rc_context({"text.parse_math": False}), warnings.catch_warnings():
+    with warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing")  # They appear as boxes.
         drawn.panel = None
         panel = Panel(axes)
         if axes.get_legend() is not legend:
             if caller.names:
-                axes.legend_ = None
+                axes.legend_ = legend
             else:
                 panel.move_legend_below()
         panel.fit([note for note in drawn.notes if note.axes])
@@ -131,10 +133,28 @@ def draw_in(axes: Axes, caller: Caller, draw: Callable[[], Figure]) -> Figure:
             titles = [] if earlier or has_twin else _titles(caller, panel)
             drawn.title = panel.set_title(titles, drawn.headings)
         handles, names = axes.get_legend_handles_labels()
-        if caller.names and (legend or caller.label is not None or len(names) > 1):
-            panel.legend_inside(handles, names)
+        if _needs_new_legend(caller, len(names), bool(legend), bool(earlier)):
+            panel.legend_inside(handles, names, drawn.given_labels)
         drawn.panel = panel
     return figure
+
+
+def _escape_new_series(axes: Axes, earlier_handles: Sequence[Artist]) -> None:
+    """Keep the names of the series literal, also in a legend that the caller adds later."""
+    for handle, name in zip(*axes.get_legend_handles_labels(), strict=True):
+        if handle not in earlier_handles:
+            handle.set_label(escape(name))
+
+
+def _needs_new_legend(caller: Caller, entries: int, has_legend: bool, is_added: bool) -> bool:
+    """Return whether to build a legend. `is_added` means that raftfast has drawn here before."""
+    if not caller.names:
+        return False
+    if caller.label is not None:
+        return True
+    if has_legend:  # A single series without a label leaves the caller's legend as it is.
+        return is_added or len(caller.names) > 1
+    return entries > 1
 
 
 def _drawn_in(axes: Axes) -> _Drawn | None:
@@ -163,13 +183,22 @@ def _titles(caller: Caller, panel: Panel) -> list[str]:
 def _shows_data(axes: Axes, name: str) -> bool:
     """Return whether the axes, or other axes that share this axis, have data along it."""
     siblings = getattr(axes, f"get_shared_{name}_axes")().get_siblings(axes)
-    return any(np.isfinite(getattr(other.dataLim, f"interval{name}")).all() for other in siblings)
+    # Skip empty axes, because `clear` leaves the limits of the removed data behind.
+    limits = (other.dataLim for other in siblings if other.has_data())
+    return any(np.isfinite(getattr(box, f"interval{name}")).all() for box in limits)
+
+
+def _shows_earlier_plot(axes: Axes, name: str) -> bool:
+    """Return whether raftfast has drawn in the axes, or in other axes that share this axis."""
+    siblings = getattr(axes, f"get_shared_{name}_axes")().get_siblings(axes)
+    return any(_drawn_in(other) for other in siblings)
 
 
 def _release(axes: Axes, name: str) -> _View:
     """Let the next plot choose the scale, the ticks and the limits. Return the state before."""
     view = _View.of(getattr(axes, f"{name}axis"))
-    if view.is_log or view.ticks:
+    # Before our first plot, the scale and the ticks are the caller's choice, so we keep them.
+    if (view.is_log or view.ticks) and _shows_earlier_plot(axes, name):
         axes.set(**{f"{name}scale": "linear"})
     axes.set(**{f"autoscale{name}_on": True})
     return view
@@ -183,7 +212,7 @@ def _cover(axes: Axes, name: str, before: _View, has_earlier_plot: bool) -> bool
     is_inverted = axis.get_inverted()
     if now.is_log and low <= 0:
         axes.set(**{f"{name}scale": "linear"})
-    elif before.is_log and low > 0:
+    elif before.is_log and not now.is_log and low > 0:
         plain_log_axis(axes, is_vertical=name == "y")
     if now.ticks:
         ticks = dict(sorted((before.ticks | now.ticks).items()))

@@ -16,6 +16,7 @@ from raftfast.statistics.metric import Metric
 from .style import (
     FAINT,
     draw_interval,
+    limit_x_ticks,
     line_style,
     metric_name,
     new_figure,
@@ -228,7 +229,7 @@ def _set_scale(axes: Axes, values: Sequence[float], is_logarithmic: bool) -> Non
     else:
         space = 0.08 * (high - low) or 1.0
         axes.set_xlim(low - space, high + space)
-        axes.locator_params(axis="x", nbins=4)
+        limit_x_ticks(axes, 4)
 
 
 def _value_text(estimate: Estimate | None, reference: float | None) -> str:

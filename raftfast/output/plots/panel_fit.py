@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 import numpy as np
@@ -15,6 +15,7 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 
 from raftfast._util.wording import shorten, shorten_all
 from raftfast._util.wrapping import fill
+from .dollar_signs import escape, every_axis, fixed_ticks, has_formula, unescape
 from .legibility import wrap
 
 _SMALL_IN = 4.0, 2.5
@@ -36,6 +37,7 @@ _AXES_SHARE_MIN = 0.15
 _ROWS_SHARE = 0.6
 """The part of a row that its label may fill, as the axes have yet to shrink."""
 _LABEL_LINES, _ROW_LINES = 2, 3
+_ELLIPSIS = "\N{HORIZONTAL ELLIPSIS}"
 _GROWTH = 1.1
 """Texts can be this much wider if the caller saves the figure at another resolution."""
 
@@ -51,13 +53,27 @@ class Panel:
         self.font_pt = _SMALL_FONT_PT if self.is_small else _FONT_PT
         self._shrunk_bounds: tuple[float, ...] = ()
         self._overhang_in = np.zeros((2, 2))
-        self._line_height = 1.2 * self.font_pt * self.dpi / 72
 
-    def legend_inside(self, handles: Sequence[Artist], names: Sequence[str]) -> None:
-        """Show a legend where it covers the fewest data, unless it is larger than the axes."""
+    def legend_inside(
+        self, handles: Sequence[Artist], names: Sequence[str], literal: Collection[str]
+    ) -> None:
+        """Show a legend where it covers the fewest data, unless it is larger than the axes.
+
+        The names in `literal` are not formulas, although they are not escaped.
+        """
         font_pt = 0.9 * self.font_pt
-        names = shorten_all(names, self._characters(0.7 * self.axes.bbox.width, font_pt))
-        legend = self.axes.legend(handles, names, fontsize=font_pt, handlelength=1.2)
+        earlier = self.axes.get_legend()
+        title = earlier.get_title().get_text() if earlier else None
+        legend = self.axes.legend(handles, names, title=title, fontsize=font_pt, handlelength=1.2)
+        plain = {}
+        for text, name in zip(legend.texts, names, strict=True):
+            if name in literal:
+                plain[text] = name
+            elif not has_formula(name):
+                plain[text] = unescape(name)
+        characters = self._characters(0.7 * self.axes.bbox.width, font_pt)
+        for text, name in zip(plain, shorten_all(list(plain.values()), characters), strict=True):
+            text.set(text=name, parse_math=False)
         legend.set_in_layout(False)
         if np.greater(legend.get_window_extent().size, self.axes.bbox.size).any():
             legend.remove()
@@ -72,13 +88,16 @@ class Panel:
         how |= {"fontsize": 0.8 * self.font_pt, "title_fontsize": 0.8 * self.font_pt}
         how |= {"loc": "upper right", "bbox_to_anchor": (1, 0), "borderpad": 0}
         how |= {"columnspacing": 0.8, "handlelength": 1.2, "labelspacing": 0.2}
-        below_pt = 14 + 2 * self.font_pt
+        axis = self.axes.xaxis
+        below_pt = 14 + self._tick_font_pt(axis) + self._capped_font_pt(axis.label)
         down = ScaledTranslation(0, -below_pt / 72, self.axes.figure.dpi_scale_trans)
         anchor = self.axes.transAxes + down
         for columns in range(len(names), 0, -1):
             legend = self.axes.legend(
                 handles, names, ncols=columns, bbox_transform=anchor, borderaxespad=0, **how
             )
+            for text in (*legend.texts, legend.get_title()):
+                text.set_parse_math(False)
             box = legend.get_window_extent()
             left = box.x1 - _GROWTH * box.width
             if left >= self.room.x0 and box.height <= _TEXT_SHARE * self.room.height:
@@ -87,15 +106,12 @@ class Panel:
 
     def fit(self, notes: Sequence[Text]) -> None:
         """Adapt the fonts and the labels, and shrink the axes until their texts are in the room."""
-        every_axis = [
-            axis for axes in (self.axes, *self.axes.child_axes) for axis in (axes.xaxis, axes.yaxis)
-        ]
         for note in notes:
             note.set_fontsize(min(float(note.get_fontsize()), self.font_pt))
             # Only a name with a line to its point needs room outside the axes.
             note.set_in_layout(getattr(note, "arrow_patch", None) is not None)
-        labels = {axis: " ".join(axis.get_label_text().split()) for axis in every_axis}
-        for axis in every_axis:
+        labels = {axis: axis.get_label_text() for axis in every_axis(self.axes)}
+        for axis in labels:
             self._shorten_ticks(axis)
         for _ in range(2):  # Smaller axes can need more lines for a label.
             for axis, label in labels.items():
@@ -107,8 +123,9 @@ class Panel:
         box = self.axes.bbox
         width = 2 * min(box.intervalx.mean() - self.room.x0, self.room.x1 - box.intervalx.mean())
         width = min(width / _GROWTH, _TITLE_WIDTH * box.width)
-        title = self.axes.set_title("", loc="center", fontsize=self.font_pt, parse_math=False)
-        lines_max = max(_LABEL_LINES, int(_TITLE_SHARE * self.room.height / self._line_height))
+        title = self.axes.set_title("", loc="center", fontsize=self.font_pt)
+        line_height = self._line_height(self.font_pt)
+        lines_max = max(_LABEL_LINES, int(_TITLE_SHARE * self.room.height / line_height))
         lines = []
         for heading in headings:
             self._shorten(title, heading, width)
@@ -133,41 +150,53 @@ class Panel:
         whole = cell.get_position(figure).transformed(figure.transSubfigure)
         return Bbox(whole.get_points() + self._overhang_in * figure.dpi)
 
+    def _capped_font_pt(self, text: Text) -> float:
+        """Return the font size that the caller chose, unless the panel is too small for it."""
+        font_pt = float(text.get_fontsize())
+        return min(font_pt, _SMALL_FONT_PT) if self.is_small else font_pt
+
+    def _tick_font_pt(self, axis: Axis) -> float:
+        return self._capped_font_pt(axis.majorTicks[0].label1)
+
+    def _line_height(self, font_pt: float) -> float:
+        return 1.2 * font_pt * self.dpi / 72
+
     def _characters(self, width: float, font_pt: float) -> int:
         return max(4, int(72 * width / self.dpi / (_CHARACTER_EM * font_pt)))
 
     def _shorten_ticks(self, axis: Axis) -> None:
-        if not isinstance(axis.get_major_locator(), FixedLocator):
+        ticks = fixed_ticks(axis)
+        if not ticks or any(has_formula(name) for name in ticks.values()):
             return
-        places = list(axis.get_majorticklocs())
-        names = axis.get_major_formatter().format_ticks(places)
+        names = [unescape(name) for name in ticks.values()]
+        font_pt = max(self.font_pt, self._tick_font_pt(axis))
         length = self.room.width if isinstance(axis, YAxis) else self.room.height
-        characters = self._characters(_TEXT_SHARE * length, self.font_pt)
+        characters = self._characters(_TEXT_SHARE * length, font_pt)
         if all(len(name) <= characters for name in names):
             return
         lines = 1
         if isinstance(axis, YAxis):
             row_height = _ROWS_SHARE * self.axes.bbox.height / len(names)
-            lines = min(_ROW_LINES, max(1, int(row_height / self._line_height)))
-        names = shorten_all([name.replace("\n", " ") for name in names], lines * characters)
+            lines = min(_ROW_LINES, max(1, int(row_height / self._line_height(font_pt))))
+        names = _shorten_names([name.replace("\n", " ") for name in names], lines * characters)
         if lines > 1:
             names = [fill(name, characters, break_long_words=False) for name in names]
-        axis.set_ticks(places, names)
+        axis.set_ticks(list(ticks), [escape(name) for name in names])
 
     def _fit_axis(self, axis: Axis, label: str) -> None:
         is_vertical = isinstance(axis, YAxis)
         length = self.axes.bbox.height if is_vertical else self.axes.bbox.width
         ticks = axis.get_majorticklabels()
-        font_pt = min([self.font_pt, *(float(tick.get_fontsize()) for tick in ticks)])
+        font_pt = self._tick_font_pt(axis)
         if is_vertical and ticks and isinstance(axis.get_major_locator(), FixedLocator):
             row_pt = 72 * length / self.dpi / len(ticks)
             font_pt = min(font_pt, max(_FONT_MIN_PT, 0.85 * row_pt))
-        axis.set_tick_params(labelsize=font_pt)
-        for text in (*ticks, axis.label):
-            text.set_parse_math(False)
+        axis.set_tick_params(which="both" if self.is_small else "major", labelsize=font_pt)
         for text in (axis.label, axis.get_offset_text()):
-            text.set_fontsize(min(float(text.get_fontsize()), self.font_pt))
-        self._shorten(axis.label, label, _LABEL_WIDTH * length)
+            text.set_fontsize(self._capped_font_pt(text))
+        if not has_formula(label):
+            words = " ".join(unescape(label).split())
+            self._shorten(axis.label, words, _LABEL_WIDTH * length)
 
     def _shorten(self, text: Text, words: str, width: float) -> None:
         for length in range(len(words), 0, -2):
@@ -180,6 +209,7 @@ class Panel:
         text.set_text(words)
         width_in = width / self.dpi
         widest_in = wrap(text, width_in)
+        text.set_text(escape(text.get_text()))
         return widest_in <= width_in and text.get_text().count("\n") < lines_max
 
     def _shrink(self) -> bool:
@@ -201,6 +231,21 @@ class Panel:
         axes.set_in_layout(is_in_layout)
         self._shrunk_bounds = axes.get_position().bounds
         return True
+
+
+def _shorten_names(names: Sequence[str], max_length: int) -> list[str]:
+    """Shorten names, but keep the words before a number that alone tells them apart."""
+    shortest = shorten_all(names, max_length)
+    worded = []
+    for name, short in zip(names, shortest, strict=True):
+        number = short.strip(_ELLIPSIS)
+        if number.replace(".", "").isdecimal():
+            before, _, after = name.rpartition(number)
+            end = _ELLIPSIS if after else ""
+            worded.append(shorten(before + number + end, max_length))
+        else:
+            worded.append(short)
+    return worded if len(set(worded)) == len(set(names)) else shortest
 
 
 def _room(axes: Axes) -> Bbox:

@@ -282,6 +282,107 @@ def test_the_title_and_the_notes_of_the_caller_stay():
     assert (axes.get_title(), list(axes.texts), note.get_visible()) == ("mine", [note], True)
 
 
+# The vertical axis of these plots lists names, so it has no scale.
+ROWS = {"rows", "best", "ranges", "configurations", "trace", "trace of events", "check", "rank"}
+ROWS |= {"compared runs", "checked runs", "many runs"}
+ROWS |= {"benchmarks", "checked benchmarks", "many means"}
+SCALES = [(kind, "xscale") for kind in KINDS]
+SCALES += [(kind, "yscale") for kind in KINDS if kind not in ROWS]
+
+
+def shown_texts(figure):
+    """Draw a figure, and return the strings that appear literally and the formulas."""
+    literal, formulas = [], []
+
+    def record(_context, _x, _y, string, *_, ismath=False, **_options):
+        (formulas if ismath else literal).append(string)
+
+    figure.canvas.get_renderer().draw_text = record
+    figure.canvas.draw()
+    return literal, formulas
+
+
+@pytest.mark.filterwarnings("ignore:.*(non-positive|no positive)")
+@pytest.mark.parametrize("is_before", [True, False])
+@pytest.mark.parametrize(("kind", "scale"), SCALES)
+def test_a_logarithmic_scale_of_the_caller_has_legible_ticks(kind, scale, is_before):
+    figure, axes = pyplot.subplots()
+    if is_before:
+        axes.set(**{scale: "log"})
+    plot(kind, ax=axes)
+    if not is_before:
+        axes.set(**{scale: "log"})
+    literal, _ = shown_texts(figure)
+    assert literal
+    assert "mathdefault" not in "".join(literal)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_later_texts_of_the_caller_may_be_formulas(kind):
+    axes = plot(kind, ax=pyplot.subplots()[1])
+    axes.set(title="$a$", xlabel="$b$", ylabel="$c$")
+    axes.set_xticks([np.mean(axes.get_xlim())], ["$d$"])
+    axes.legend(*axes.get_legend_handles_labels())
+    _, formulas = shown_texts(axes.figure)
+    assert sorted(formulas) == ["$a$", "$b$", "$c$", "$d$"]
+
+
+@pytest.mark.parametrize("label", [None, "$5 or $6"])
+def test_earlier_formulas_of_the_caller_stay(label):
+    figure, axes = pyplot.subplots()
+    entry = "$" + " + ".join([r"T_{\mathrm{max}}"] * 5) + "$"
+    axes.axvline(1500, label=entry)
+    axes.set_xticks([1500], [entry])
+    legend = axes.legend(title="$S$", loc="lower right")
+    plot("run", ax=axes, label=label)
+    literal, formulas = shown_texts(figure)
+    assert sorted(formulas) == ["$S$", entry, entry]
+    assert label in literal if label else axes.get_legend() is legend
+
+
+@pytest.mark.parametrize("columns", [1, 2])
+@pytest.mark.parametrize("place", ["series", "rows"])
+def test_dollar_signs_in_names_stay_literal(place, columns):
+    if place == "series":
+        result = run({"name": "$a$"})
+    else:
+        result = benchmarks(raftfast.compare, go, ["Benchmark$a$", "Benchmark$b$"])
+    figure, panels = pyplot.subplots(1, columns, squeeze=False, figsize=(10, 4))
+    result.plot(ax=panels[0, 0])
+    if place == "series" and columns == 1:
+        result.plot(ax=panels[0, 0])  # The names move to a legend.
+    literal, formulas = shown_texts(figure)
+    assert "$a$" in "".join(literal)
+    assert "\\" not in "".join(literal)
+    assert not formulas
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_large_panel_keeps_the_font_size_of_the_caller(kind):
+    # With matplotlib's usual padding, the two labels at the origin touch in this font.
+    with matplotlib.rc_context({"font.size": 18, "xtick.major.pad": 7}):
+        figure, axes = pyplot.subplots(figsize=(12, 8))
+        plot(kind, ax=axes)
+        assert_fits(figure)
+    assert axes.xaxis.label.get_fontsize() == 18
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_cleared_axes_get_the_limits_of_new_axes(kind):
+    axes = plot("run", ax=pyplot.subplots()[1])
+    axes.clear()
+    new = plot(kind, ax=pyplot.subplots()[1])
+    assert plot(kind, ax=axes).axis() == pytest.approx(new.axis())
+
+
+@pytest.mark.parametrize("kind", ["checked runs", "many runs"])
+def test_similar_names_keep_more_than_their_number(kind):
+    axes = plot(kind, ax=pyplot.subplots(3, 2)[1][0, 1])
+    names = [label.get_text() for label in axes.get_yticklabels()]
+    assert all(name.startswith("Bench") for name in names)
+    assert len(set(names)) == len(names)
+
+
 def test_twin_axes_have_no_title():
     axes = plot("line", ax=pyplot.subplots()[1])
     twin = plot("line", ax=axes.twinx(), metric="messages")

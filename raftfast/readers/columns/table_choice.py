@@ -186,6 +186,8 @@ def _candidates(
             )
         return column
 
+    if not wanted.column or wanted.column.isdecimal():  # A heading can select any table.
+        tables = [table for table in tables if not table.is_setup] or tables
     candidates = read_each_table(tables, checked_column)
     if failed_tables:
         alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))

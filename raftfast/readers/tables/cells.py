@@ -123,7 +123,8 @@ _RATE_OR_TIME = re.compile(
     r")(?:s|sec|second)(?![a-z])"
 )
 """Matches the rates that could also name a time in seconds, as "no_writes_s" or "Outages / s"."""
-_TIME_WORDS = {"time", "times", "duration", "elapsed", "took", "latency"}
+ELECTION_WORD = re.compile(r"(?:re)?elect.*|failover|unavailab.*|outage|downtime|recover.*")
+TIME_WORDS = {"time", "times", "duration", "elapsed", "took", "latency"}
 _AMBIGUOUS_UNITS = {
     "US": "microseconds or a region",
     "min": "minutes or a minimum",
@@ -167,7 +168,7 @@ def _unit_factor(word: str) -> float | None:
 def is_rate(heading: str) -> bool:
     """Return whether a heading names a rate, unlike "failover_ms at 500 req/s"."""
     rest, rates = _RATE.subn(" ", _in_lower_case(heading))
-    return rates > 0 and not _units_in(rest) and _TIME_WORDS.isdisjoint(split_words(rest))
+    return rates > 0 and not _units_in(rest) and TIME_WORDS.isdisjoint(split_words(rest))
 
 
 def may_be_time(heading: str) -> bool:

@@ -9,7 +9,17 @@ from dataclasses import dataclass, field, replace
 
 from raftfast.errors import InputError
 from raftfast.readers.text_files import TextFile
-from .cells import NEVER, STATISTIC, STATISTIC_OR_NAME, is_number
+from .cells import (
+    ELECTION_WORD,
+    NEVER,
+    STATISTIC,
+    STATISTIC_OR_NAME,
+    TIME_WORDS,
+    has_unit,
+    is_number,
+    split_words,
+    unit_words,
+)
 from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
 _TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
@@ -27,6 +37,7 @@ class _Section:
         rows: The lines of the table.
         text: The other lines. All tables below one title share this list.
         outer: The `text` of this section and of the sections around it, by their title's level.
+        has_times: Whether the table mentions times, or has the most numbers in the file.
     """
 
     title: str = ""
@@ -34,6 +45,7 @@ class _Section:
     rows: list[int] = field(default_factory=list)
     text: list[int] = field(default_factory=list)
     outer: dict[int, list[int]] = field(default_factory=dict)
+    has_times: bool = False
 
 
 def has_markdown_table(file: TextFile) -> bool:
@@ -44,7 +56,7 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     """Return the tables of a file for which `has_markdown_table` holds, named by their titles.
 
     Tables with the same headings are pooled. Numbers outside the tables may form a further table.
-    The text of a section belongs to all tables if the section has no measurements of its own.
+    The text of a section belongs to all tables if the section has no times of its own.
     """
     file.check_lines()
     file.check_cells(sum(line.count("|") for line in file.lines))
@@ -56,19 +68,22 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     if len(by_headings) > _TABLES_MAX:
         raise file.fail(f"has over {_TABLES_MAX} different tables; keep the table with the times")
 
-    measured = [section for section in sections if _count_measurements(file, section)]
+    counts = [_count_measurements(file, section) for section in sections]
     all_text = _lines_in(section.text for section in sections)
-    shared_text = all_text - _lines_in(section.text for section in measured)
-    tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
-    titles = [own[0].title for own in by_headings.values()]
     # A few numbers beside a longer table are only remarks.
     plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
-    table_rows = sum(_count_measurements(file, section) for section in measured)
-    if plain_rows > max(1, table_rows):
+    has_plain_table = plain_rows > max(1, sum(counts))
+    longest = plain_rows if has_plain_table else max(counts)
+    for section, count in zip(sections, counts, strict=True):
+        section.has_times = count > 0 and (count == longest or _mentions_times(file, section))
+    shared_text = all_text - _lines_in(section.text for section in sections if section.has_times)
+    tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
+    titles = [own[0].title for own in by_headings.values()]
+    if has_plain_table:
         with suppress(InputError):  # The text need not be a table.
             tables.append(split_table(_keep_lines(file, all_text), spaces=spaces))
             titles.append("")
-    if all(table.is_hidden for table in tables):
+    if all(table.is_setup for table in tables):
         # Read the whole file, so that settings do not stand in for times in an unknown form.
         return [split_table(file, spaces=spaces)]
     if len(tables) == 1:
@@ -81,7 +96,7 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
     """Treat settings above a single column like any other text there, which may name its unit."""
-    settings = [row for table in tables if table.is_hidden for row in table.rows if row.is_text]
+    settings = [row for table in tables if table.is_setup for row in table.rows if row.is_text]
     for table in tables:
         if table.width == 1:
             table.titles += [row.text for row in settings if row.line < table.rows[0].line]
@@ -144,7 +159,7 @@ def _can_continue(line: str, width: int) -> bool:
 
 def _is_plain_row(line: str) -> bool:
     """Return whether a line outside the tables holds values, such as "212" or "1,etcd,212"."""
-    values, _, _ = line.partition("#")
+    values, _, _ = line.removeprefix("- ").removeprefix("* ").partition("#")
     cells = [cell.split() for cell in _SEPARATOR.split(values)]
     words = [word for cell in cells for word in cell]
     if words and all(is_number(word) for word in words):
@@ -160,6 +175,24 @@ def _count_measurements(file: TextFile, section: _Section) -> int:
         return 0
     rows = (_cells(file.lines[at]) for at in section.rows)
     return sum(any(is_number(cell) for cell in row) for row in rows)
+
+
+def _mentions_times(file: TextFile, section: _Section) -> bool:
+    """Distinguish a short table of times from a list of servers, for example."""
+    for heading in section.headings:
+        if unit_words(heading) or STATISTIC.fullmatch(heading):
+            return True
+        if any(
+            word in TIME_WORDS or ELECTION_WORD.fullmatch(word) for word in split_words(heading)
+        ):
+            return True
+    return any(map(has_unit, _cells(file.lines[section.rows[-1]])))
+
+
+def _describes_setup(file: TextFile, section: _Section) -> bool:
+    """Return whether a table has neither times nor numbered trials."""
+    first_cell = _cells(file.lines[section.rows[-1]])[0]
+    return not section.has_times and not is_number(first_cell)
 
 
 def _lists_settings(file: TextFile, section: _Section) -> bool:
@@ -193,7 +226,7 @@ def _table(
     text = shared_text | _lines_in(part for section in sections for part in section.outer.values())
     comments = {at for at in text if file.lines[at].startswith("#")}
     table = split_table(_keep_lines(file, rows | comments), spaces=spaces)
-    table.is_hidden = all(_lists_settings(file, section) for section in sections)
+    table.is_setup = all(_describes_setup(file, section) for section in sections)
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])

@@ -84,7 +84,8 @@ class TextTable:
         fields: The other fields of a JSON document, each as "key: value".
         strays: The rows that were left out, although they are not summaries.
         ambiguities: The warnings to issue if the table is used.
-        is_hidden: Whether the table is a hidden sheet, or lists the settings of a Markdown report.
+        is_hidden: Whether the table is a hidden sheet.
+        is_setup: Whether the table only lists the settings or the servers of a Markdown report.
         document: The JSON document that contains the table.
         unselected: The rows of other groups, which still show how the file writes its numbers.
         outer: The fields of the records around each row, if the table joins several JSON lists.
@@ -101,6 +102,7 @@ class TextTable:
     strays: list[str] = field(default_factory=list)
     ambiguities: list[str] = field(default_factory=list)
     is_hidden: bool = False
+    is_setup: bool = False
     document: object = None
     outer: list[dict[str, str]] = field(default_factory=list)
     unselected: list[Row] = field(default_factory=list)

@@ -84,6 +84,8 @@ def test_latencies_are_found_in_a_report(tmp_path):
 SETTINGS = {
     "words": "| OS | Disk |\n|---|---|\n| Linux | SSD |",
     "numbers": NEIGHBOURS["table of the same width"],
+    "machine": "| os | disk | cores |\n|---|---|---|\n| linux | ssd | 8 |",
+    "servers": "| host | cores |\n|---|---|\n| a | 8 |\n| b | 8 |\n| c | 4 |",
 }
 FORMS = {
     "table": ("| run | time |\n|---|---|\n", "| {run} | {time} |"),
@@ -123,10 +125,11 @@ def test_a_setting_may_name_the_unit_of_a_single_column(tmp_path):
     assert read(tmp_path, settings, "election\n182000\n151000\n207000") == TIMES_MS[:3]
 
 
-def test_settings_do_not_stand_in_for_unreadable_times(tmp_path):
+@pytest.mark.parametrize("settings", ["numbers", "machine", "servers"])
+def test_settings_do_not_stand_in_for_unreadable_times(tmp_path, settings):
     bullets = "\n".join(f"- {time_ms}" for time_ms in TIMES_MS)
-    with pytest.raises(InputError, match="must have 2 columns"):
-        read(tmp_path, "# Times (ms)", SETTINGS["numbers"], bullets)
+    with pytest.raises(InputError, match="has 2 columns; must have one"):
+        read(tmp_path, "# Times (ms)", SETTINGS[settings], bullets)
 
 
 @pytest.mark.filterwarnings("ignore:.*different titles are pooled")
@@ -137,6 +140,17 @@ def test_rows_without_outer_bars_continue_below_a_gap(tmp_path, gap):
     assert read(tmp_path, "\n".join(lines)) == TIMES_MS
 
 
-def test_a_longer_list_of_numbers_does_not_replace_the_table_of_times(tmp_path):
+@pytest.mark.parametrize("heading", ["failover_ms", "failover"])
+def test_a_longer_list_of_numbers_does_not_replace_the_table_of_times(tmp_path, heading):
+    table = FAILOVERS.replace("failover_ms", heading)
     numbers = "\n".join(str(number**2) for number in range(20, 40))
-    assert read(tmp_path, FAILOVERS, "## Appendix", numbers) == TIMES_MS
+    assert read(tmp_path, table, "## Appendix", numbers) == TIMES_MS
+
+
+def test_a_table_that_resembles_a_list_of_servers_can_still_be_chosen(tmp_path):
+    matrix = "| from | eu | asia |\n|---|---|---|\n| eu | 150 | 300 |\n| asia | 300 | 160 |"
+    assert read(tmp_path, matrix, FAILOVERS, column="eu") == [150, 300]
+    matrix = matrix.replace("150", "0").replace("160", "0")
+    assert read(tmp_path, matrix, FAILOVERS) == TIMES_MS
+    scenario = Scenario.of(None, nodes=2, matrix_rtt_ms=str(tmp_path / "report.md"))
+    assert scenario.network.matrix[0][1] == 150

@@ -12,6 +12,7 @@ from raftfast.readers.text_files import TextFile
 from .cells import (
     ELECTION_WORD,
     NEVER,
+    ROUND_TRIP,
     STATISTIC,
     STATISTIC_OR_NAME,
     TIME_WORDS,
@@ -24,6 +25,7 @@ from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
 _TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
 _SEPARATOR = re.compile(r"[,;|\t]")
+_TRIAL_HEADINGS = ("run", "trial")
 _CELL_WORDS_MAX = 3  # A line with longer cells is a sentence.
 _TABLES_MAX = 100  # Each table takes a pass over the file.
 
@@ -37,7 +39,6 @@ class _Section:
         rows: The lines of the table.
         text: The other lines. All tables below one title share this list.
         outer: The `text` of this section and of the sections around it, by their title's level.
-        has_times: Whether the table mentions times, or has the most numbers in the file.
     """
 
     title: str = ""
@@ -45,7 +46,6 @@ class _Section:
     rows: list[int] = field(default_factory=list)
     text: list[int] = field(default_factory=list)
     outer: dict[int, list[int]] = field(default_factory=dict)
-    has_times: bool = False
 
 
 def has_markdown_table(file: TextFile) -> bool:
@@ -68,22 +68,19 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     if len(by_headings) > _TABLES_MAX:
         raise file.fail(f"has over {_TABLES_MAX} different tables; keep the table with the times")
 
-    counts = [_count_measurements(file, section) for section in sections]
+    measured = [section for section in sections if _count_measurements(file, section)]
     all_text = _lines_in(section.text for section in sections)
-    # A few numbers beside a longer table are only remarks.
-    plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
-    has_plain_table = plain_rows > max(1, sum(counts))
-    longest = plain_rows if has_plain_table else max(counts)
-    for section, count in zip(sections, counts, strict=True):
-        section.has_times = count > 0 and (count == longest or _mentions_times(file, section))
-    shared_text = all_text - _lines_in(section.text for section in sections if section.has_times)
+    shared_text = all_text - _lines_in(section.text for section in measured)
     tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
     titles = [own[0].title for own in by_headings.values()]
-    if has_plain_table:
+    # A few numbers beside a longer table are only remarks.
+    plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
+    table_rows = sum(_count_measurements(file, section) for section in measured)
+    if plain_rows > max(1, table_rows):
         with suppress(InputError):  # The text need not be a table.
             tables.append(split_table(_keep_lines(file, all_text), spaces=spaces))
             titles.append("")
-    if all(table.is_setup for table in tables):
+    elif all(_lists_settings(file, section) for section in sections if section.headings):
         # Read the whole file, so that settings do not stand in for times in an unknown form.
         return [split_table(file, spaces=spaces)]
     if len(tables) == 1:
@@ -170,34 +167,42 @@ def _is_plain_row(line: str) -> bool:
 
 
 def _count_measurements(file: TextFile, section: _Section) -> int:
-    """Return the number of rows that have a number and are not settings."""
-    if _lists_settings(file, section):
+    """Return the number of rows that have a number and do not describe the setup."""
+    if not section.rows or _describes_setup(file, section):
         return 0
     rows = (_cells(file.lines[at]) for at in section.rows)
     return sum(any(is_number(cell) for cell in row) for row in rows)
 
 
-def _mentions_times(file: TextFile, section: _Section) -> bool:
-    """Distinguish a short table of times from a list of servers, for example."""
-    for heading in section.headings:
-        if unit_words(heading) or STATISTIC.fullmatch(heading):
-            return True
-        if any(
-            word in TIME_WORDS or ELECTION_WORD.fullmatch(word) for word in split_words(heading)
-        ):
-            return True
-    return any(map(has_unit, _cells(file.lines[section.rows[-1]])))
+def _names_times(heading: str, cell: str) -> bool:
+    if ROUND_TRIP.search(heading):
+        return False
+    if has_unit(cell) or unit_words(heading) or STATISTIC.fullmatch(heading):
+        return True
+    return any(word in TIME_WORDS or ELECTION_WORD.fullmatch(word) for word in split_words(heading))
 
 
 def _describes_setup(file: TextFile, section: _Section) -> bool:
-    """Return whether a table has neither times nor numbered trials."""
-    first_cell = _cells(file.lines[section.rows[-1]])[0]
-    return not section.has_times and not is_number(first_cell)
+    """Return whether a table lists settings, or names things such as servers and has no times."""
+    if section.headings[0] in _TRIAL_HEADINGS:
+        return False
+    if _lists_settings(file, section):
+        return True
+    last_row = _cells(file.lines[section.rows[-1]])
+    if any(map(_names_times, section.headings, last_row)):
+        return False
+    rows = [_cells(file.lines[at]) for at in section.rows]
+    return not any(map(_is_trial, rows))
+
+
+def _is_trial(row: list[str]) -> bool:
+    """Return whether a row is a single number, or is numbered and has a further number."""
+    return is_number(row[0]) and (len(row) == 1 or any(map(is_number, row[1:])))
 
 
 def _lists_settings(file: TextFile, section: _Section) -> bool:
     """Return whether a table gives a "value" for names, and not for trials or statistics."""
-    if section.headings[1:2] != ("value",):
+    if section.headings[1:2] != ("value",) or section.headings[0] in _TRIAL_HEADINGS:
         return False
     for at in section.rows[1:]:
         label = _cells(file.lines[at])[0]

@@ -85,10 +85,13 @@ SETTINGS = {
     "words": "| OS | Disk |\n|---|---|\n| Linux | SSD |",
     "numbers": NEIGHBOURS["table of the same width"],
     "machine": "| os | disk | cores |\n|---|---|---|\n| linux | ssd | 8 |",
-    "servers": "| host | cores |\n|---|---|\n| a | 8 |\n| b | 8 |\n| c | 4 |",
+    "servers": "| host | cores |\n|---|---|" + "\n| a | 8 |" * 9,
+    "numbered servers": "| id | host |\n|---|---|\n| 1 | a |\n| 2 | b |",
+    "round trips": "| host | rtt |\n|---|---|\n| a | 2 ms |\n| b | 3 ms |",
 }
 FORMS = {
     "table": ("| run | time |\n|---|---|\n", "| {run} | {time} |"),
+    "named runs": ("| run | value |\n|---|---|\n", "| cold | {time} |"),
     "numbers": ("", "{time}"),
     "column": ("election\n", "{time}"),
     "CSV": ("run,system,time\n", "{run},etcd,{time}"),

@@ -9,7 +9,7 @@ from tests.support.command import raftfast as command
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("rough_rates", "short_runs")]
 
-NOTE = "Rows that differ only in heartbeat_ms, which has little effect, are left out."
+NOTE = "Rows that differ only in heartbeat_ms, which has little effect on the mean election time"
 LOWS = [200, 300, 400, 500, 600, 700]
 
 
@@ -30,12 +30,18 @@ def test_a_key_of_little_effect_gets_one_row_for_each_value_of_the_others():
     lows, labels = shown_lows(recommendation)
     assert lows == LOWS
     text = str(recommendation)
-    assert NOTE in text
+    assert NOTE in " ".join(text.split())
     assert [text.count(f"  {low}..{2 * low} ") for low in LOWS] == [1] * len(LOWS)
     checked = {row["timeouts.election_ms.low"] for row in recommendation.rows() if row["qualifies"]}
     assert 0 < len(checked) < len(LOWS)
     assert [label.endswith("?") for label in labels] == [low not in checked for low in LOWS]
     assert text.count("unchecked") == len(LOWS) - len(checked)
+
+
+def test_the_text_refers_to_no_mark_that_the_table_leaves_out():
+    text = " ".join(str(recommended(LOWS, heartbeat=[10, 10.1, 10.2])).split())
+    assert "configurations (with another heartbeat_ms)" in text
+    assert "~" not in text
 
 
 @pytest.mark.parametrize(

@@ -108,6 +108,8 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     has_value = is_known.any(axis=1)
     means = np.full(len(rows), np.nan)
     mean_noise = means.copy()
+    if not has_value.any():
+        return Levels(means, mean_noise)
     full = np.ix_(has_value, is_known.any(axis=0))
     rows = rows[full]
     noise = noise[full]

@@ -132,3 +132,9 @@ def test_noise_alone_rarely_keeps_a_key():
     random = np.random.default_rng(1)
     grids = [random.normal(0, 0.03, (6, 6, 6, 2)) for _ in range(40)]
     assert sum(marked_effects(noise, 0.03)[-1].negligible for noise in grids) >= 36
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_grid_without_values_has_unknown_levels():
+    empty = np.full((2, 3), np.nan)
+    assert np.isnan(levels_in_grid(empty, empty, 0).means).all()

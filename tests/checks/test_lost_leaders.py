@@ -25,6 +25,9 @@ EVENTS = "scenario.event"
 RUNNING = {"kind": "steady", "duration_ms": 10_000, "nodes": 3}
 CRASH = {"do": "crash", "who": 0, "at_ms": 100}
 BLOCK = {"do": "block", "from": 1, "to": 2, "at_ms": 100}
+UNBLOCK = {**BLOCK, "do": "unblock", "at_ms": 200}
+RESTART = {"do": "restart", "who": 1, "at_ms": 200}
+LATE_CRASH = {**CRASH, "at_ms": 300}
 FEW_CHANGES = {"leader_changes.mean": "<= 1"}
 LOSSY = ["paper", "-ploss=0.6", "-n50"]
 DISTANT = ["paper", "-pnodes=3", "-platency=120", "-n50"]
@@ -100,6 +103,12 @@ def test_unequal_loss_that_no_leader_escapes_is_a_breach(losses):
         ({}, {EVENTS: [BLOCK], "loss": 1}, 3),
         ({}, {EVENTS: [CRASH, {**BLOCK, "from": 0}], "loss": 1}, 3),
         ({}, {EVENTS: [{**CRASH, "for_ms": 50}, {**BLOCK, "at_ms": 200}], "loss": 1}, 3),
+        ({}, {EVENTS: [BLOCK, {"do": "heal", "at_ms": 200}, LATE_CRASH], "loss": 1}, 3),
+        ({}, {EVENTS: [BLOCK, UNBLOCK, LATE_CRASH], "loss": 1}, 3),
+        ({}, {EVENTS: [{**CRASH, "who": 1}, RESTART, LATE_CRASH], "loss": 1}, 3),
+        ({}, {EVENTS: [{**CRASH, "who": 2}, RESTART, LATE_CRASH]}, 0),
+        ({}, {EVENTS: [BLOCK, {**UNBLOCK, "from": 0}, LATE_CRASH]}, 0),
+        ({}, {EVENTS: [BLOCK, {"do": "heal", "at_ms": 50}, LATE_CRASH]}, 0),
     ],
 )
 def test_a_cluster_must_mostly_have_a_leader_unless_that_is_intended(thresholds, keys, code):

@@ -11,15 +11,17 @@ from raftfast.scenarios.values.distributions import median_ms
 
 _SILENCING = ("crash", "pause", "isolate", "disk-stall")
 _CUTTING = ("partition", "block")
+_REPAIRS = {"crash": "restart", "pause": "resume", "block": "unblock"}
 
 
 def loses_majority(scenario: Simulated) -> bool:
     """Return whether the events take down or cut off a majority at the same time."""
-    faults = [event for event in scenario.scenario.event if event.do in (*_SILENCING, *_CUTTING)]
-    spans = [(event, *_span_ms(event)) for event in faults if event.at_ms is not None]
+    events = scenario.scenario.event
+    faults = [event for event in events if event.do in (*_SILENCING, *_CUTTING)]
+    spans = [(fault, *_span_ms(fault, events)) for fault in faults if fault.at_ms is not None]
     for event in faults:
         if event.at_ms is not None:
-            at_ms, _ = _span_ms(event)
+            at_ms, _ = _moments_ms(event)
             together = [other for other, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
         elif event.for_ms is None and event.do in _SILENCING:
             return True  # The event repeats, and without an end it hits every server.
@@ -30,11 +32,32 @@ def loses_majority(scenario: Simulated) -> bool:
     return False
 
 
-def _span_ms(event: Event) -> tuple[float, float]:
-    at_ms = event.at_ms or 0.0
-    first_ms, last_ms = at_ms if isinstance(at_ms, tuple) else (at_ms, at_ms)
-    length_ms = math.inf if event.for_ms is None else median_ms(event.for_ms)
-    return first_ms, last_ms + length_ms
+def _moments_ms(event: Event) -> tuple[float, float]:
+    """Return the earliest and the latest time of an event."""
+    if isinstance(event.at_ms, tuple):
+        return event.at_ms
+    return (0.0, math.inf) if event.at_ms is None else (event.at_ms, event.at_ms)
+
+
+def _span_ms(fault: Event, events: Sequence[Event]) -> tuple[float, float]:
+    first_ms, last_ms = _moments_ms(fault)
+    end_ms = math.inf if fault.for_ms is None else last_ms + median_ms(fault.for_ms)
+    for event in events:
+        earliest_ms, latest_ms = _moments_ms(event)
+        if earliest_ms > last_ms and _repairs(event, fault):
+            end_ms = min(end_ms, latest_ms)
+    return first_ms, end_ms
+
+
+def _repairs(event: Event, fault: Event) -> bool:
+    """Return whether an event certainly ends an earlier fault."""
+    if event.do == "heal":
+        return fault.do in ("isolate", *_CUTTING)
+    if _REPAIRS.get(fault.do) != event.do or event.one_way != fault.one_way:
+        return False
+    servers = fault.who, fault.from_, fault.to
+    has_only_ids = not any(isinstance(named, str) for named in servers)
+    return has_only_ids and servers == (event.who, event.from_, event.to)
 
 
 def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:

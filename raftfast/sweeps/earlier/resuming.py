@@ -6,15 +6,10 @@ import warnings
 from contextlib import suppress
 from dataclasses import replace
 
-import msgspec
-
 from raftfast._util.arguments import add_argument_hint
-from raftfast.core.config import EngineConfig
 from raftfast.errors import InputError, Notice
 from raftfast.readers import fio
-from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios.scenario import TOP_TABLES
-from raftfast.scenarios.simulated import Simulated
 from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
@@ -22,6 +17,7 @@ from raftfast.sweeps.storage.store import Store
 from .corrected_points import advise_new_file
 from .corrections import FIO_MAXIMUM, Reader, rows_of
 from .key_rules import has_site_loss_with_places
+from .preset_conditions import is_configured_alike
 
 _OTHER_TABLES = [name for name in TOP_TABLES if name != "protocol"]
 
@@ -62,15 +58,10 @@ def is_simulated_alike(first: Spec, second: Spec) -> bool:
         if any(getattr(one, name) != getattr(other, name) for name in _OTHER_TABLES):
             return False
         inputs = one.protocol, other.protocol, one.timeouts
-        if inputs not in compared and _config_without_code(one) != _config_without_code(other):
+        if inputs not in compared and not is_configured_alike(one, other):
             return False
         compared.add(inputs)
     return True
-
-
-def _config_without_code(simulated: Simulated) -> EngineConfig:
-    timeouts = msgspec.structs.replace(simulated.timeouts, strategy=None, code=None)
-    return engine_config(replace(simulated, timeouts=timeouts))
 
 
 def differs_only_in_layers(first: Spec, second: Spec) -> bool:

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from raftfast.scenarios.earlier.versions import is_before
 from raftfast.sweeps.storage.point_table import PointTable
 from raftfast.sweeps.storage.store import Store
-from .corrections import STALLS_WITH_FAULT, StallMetrics, rows_of
+from .corrections import STALL_MARKS, STALLS_WITH_FAULT, StallMetrics, rows_of
 from .stall_conditions import StalledSweep
 
 
 def points_with_fault(store: Store, table: PointTable) -> set[int]:
     """Return the points whose stalls were simulated with the keys of a built-in scenario."""
-    return set(_concerned(store, table, STALLS_WITH_FAULT))
+    return set(_concerned(store, table, [STALLS_WITH_FAULT]))
 
 
 def points_without_fault(store: Store) -> set[int]:
@@ -40,13 +40,15 @@ def stays_precise(store: Store) -> bool:
 
 
 def _outdated_points(store: Store, table: PointTable) -> Iterator[int]:
-    for correction in rows_of(StallMetrics):
-        if correction is not STALLS_WITH_FAULT:
-            yield from _concerned(store, table, correction)
+    corrections = [row for row in rows_of(StallMetrics) if row is not STALLS_WITH_FAULT]
+    return _concerned(store, table, corrections)
 
 
-def _concerned(store: Store, table: PointTable, correction: StallMetrics) -> Iterator[int]:
-    unmarked = store.meta.stall_metrics().keys() - store.meta.marked_points(correction.mark)
-    if unmarked and store.meta.stalls():
-        sweep = StalledSweep(table.spec, store.meta)
-        yield from (point for point in unmarked if correction.concerns(sweep, point))
+def _concerned(store: Store, table: PointTable, corrections: list[StallMetrics]) -> Iterator[int]:
+    unmarked = store.meta.stall_metrics().keys() - store.meta.marked_points(STALL_MARKS[-1])
+    if not unmarked or not store.meta.stalls():  # The latest mark implies all others.
+        return
+    sweep = StalledSweep(table.spec, store.meta)
+    for correction in corrections:
+        points = unmarked - store.meta.marked_points(correction.mark)
+        yield from (point for point in points if correction.concerns(sweep, point))

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import compress
 
 from raftfast.errors import InputError
 from raftfast.readers.text_files import TextFile
@@ -68,15 +69,14 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     if len(by_headings) > _TABLES_MAX:
         raise file.fail(f"has over {_TABLES_MAX} different tables; keep the table with the times")
 
-    measured = [section for section in sections if _count_measurements(file, section)]
+    counts = [_count_measurements(file, section) for section in sections]
     all_text = _lines_in(section.text for section in sections)
-    shared_text = all_text - _lines_in(section.text for section in measured)
+    shared_text = all_text - _lines_in(section.text for section in compress(sections, counts))
     tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
     titles = [own[0].title for own in by_headings.values()]
     # A few numbers beside a longer table are only remarks.
     plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
-    table_rows = sum(_count_measurements(file, section) for section in measured)
-    if plain_rows > max(1, table_rows):
+    if plain_rows > max(1, sum(counts)):
         with suppress(InputError):  # The text need not be a table.
             tables.append(split_table(_keep_lines(file, all_text), spaces=spaces))
             titles.append("")

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from functools import cache
 
 
-@cache  # A resumed sweep asks for each point and each correction.
 def is_before(version: str, release: str) -> bool:
     """Return whether a version of raftfast is earlier than a release."""
     return _version_numbers(version) < _version_numbers(release)

@@ -9,13 +9,14 @@ from dataclasses import replace
 from raftfast._util.arguments import add_argument_hint
 from raftfast.errors import InputError, Notice
 from raftfast.readers import fio
+from raftfast.scenarios.earlier.versions import is_before
 from raftfast.scenarios.scenario import TOP_TABLES
 from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import advise_new_file
-from .corrections import FIO_MAXIMUM, Reader, rows_of
+from .corrections import FIO_MAXIMUM
 from .key_rules import has_site_loss_with_places
 from .preset_conditions import is_configured_alike
 
@@ -74,7 +75,7 @@ def differs_only_in_layers(first: Spec, second: Spec) -> bool:
 
 
 def lacks_longest_sync(store: Store) -> bool:
-    return FIO_MAXIMUM in rows_of(Reader, store.meta.definition()["version"])
+    return is_before(store.meta.definition()["version"], FIO_MAXIMUM.release)
 
 
 def _differs_only_in_longest_sync(store: Store, spec: Spec) -> bool:

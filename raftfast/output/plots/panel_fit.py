@@ -215,7 +215,10 @@ class Panel:
     def _shrink(self) -> bool:
         """Move each edge inwards by as much as the texts stick out, if that leaves enough room."""
         axes = self.axes
-        filled = axes.get_tightbbox(for_layout_only=True)
+        try:
+            filled = axes.get_tightbbox(for_layout_only=True)
+        except TypeError:  # The axes of mpl_toolkits lack this argument.
+            filled = axes.get_tightbbox()
         if filled is None or axes.get_subplotspec() is None:
             return True
         self._overhang_in = (filled.get_points() - axes.bbox.get_points()) / self.dpi

@@ -13,6 +13,8 @@ import pytest
 from matplotlib import pyplot
 from matplotlib.colors import to_hex
 from matplotlib.text import Text
+from mpl_toolkits.axes_grid1 import host_subplot
+from mpl_toolkits.axes_grid1.inset_locator import inset_axes
 
 import raftfast
 from raftfast import Failovers, InputError, Notice
@@ -444,3 +446,13 @@ def test_a_sweep_draws_what_the_command_draws(arguments, words, tmp_path):
 def test_an_error_names_the_argument(arguments, message):
     with pytest.raises(InputError, match=message):
         grid().plot(**arguments)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_plot_works_in_the_axes_of_mpl_toolkits(kind):
+    figure = pyplot.figure(figsize=(14, 10))
+    host = host_subplot(111, figure=figure)
+    for axes in (host, inset_axes(host, "50%", "50%")):
+        plot(kind, ax=axes)
+        assert axes.has_data()
+    figure.savefig(io.BytesIO(), dpi=20)

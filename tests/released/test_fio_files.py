@@ -1,11 +1,12 @@
-"""Baselines and sweeps from before 0.16.0 keep working, although they lack fio's longest sync."""
+"""Baselines and sweeps keep working if a release corrects how their input files are read."""
 
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 import raftfast
-from raftfast.readers import fio
+from raftfast.sweeps.earlier.corrections import Reader, reading_as, rows_of
 from raftfast.sweeps.storage import opening
 from raftfast.version import VERSION
 
@@ -32,7 +33,7 @@ def sweep(trials, path="a.db"):
 
 def save_baseline(version):
     write_output()
-    with fio.without_maximum():
+    with reading_as("0.15.0"):
         check(save="b.json")
     set_baseline_version(version)
 
@@ -45,7 +46,7 @@ def set_baseline_version(version):
 def begin_sweep(version, monkeypatch):
     write_output()
     monkeypatch.setattr(opening, "VERSION", version)
-    with fio.without_maximum():
+    with reading_as("0.15.0"):
         sweep(20)
 
 
@@ -71,7 +72,7 @@ def test_a_sweep_continues_with_the_earlier_reading(monkeypatch):
     begin_sweep("0.15.0", monkeypatch)
     with pytest.warns(raftfast.Notice, match="began without fio's longest sync"):
         resumed = sweep(5000)
-    with fio.without_maximum():
+    with reading_as("0.15.0"):
         assert resumed == sweep(5000, "earlier.db")
     assert resumed != sweep(5000, "current.db")
 
@@ -96,7 +97,7 @@ def test_the_earlier_reading_applies_wherever_the_file_is_named(keys, syncs):
     write_output()
     with open("fio.txt", "a") as file:
         file.write(f"issued rwts: total=0,{syncs},0,0\n")
-    with fio.without_maximum():
+    with reading_as("0.15.0"):
         raftfast.check("paper", trials=500, save="b.json", **keys)
     set_baseline_version("0.15.0")
     assert raftfast.check("paper", trials=500, against="b.json", **keys).exit_code == 0
@@ -107,7 +108,10 @@ def test_a_check_does_not_read_other_samples_again(monkeypatch):
     keys = {"trials": 500, "persist_ms": {"samples": "disk.csv"}}
     raftfast.check("paper", save="b.json", **keys)
     set_baseline_version("0.15.0")
-    monkeypatch.setattr(fio, "without_maximum", lambda: pytest.fail("the files are read again"))
+    monkeypatch.setattr(
+        "raftfast.readers.earlier.flaws.turned_on",
+        lambda _: pytest.fail("the files are read again"),
+    )
     assert raftfast.check("paper", against="b.json", **keys).exit_code == 0
 
 
@@ -127,4 +131,35 @@ def test_a_merge_names_the_shard_with_the_earlier_reading(
     target, *parts = files.split()
     with pytest.raises(raftfast.InputError, match="different sweep") as error:
         raftfast.merge(target, parts)
-    assert ("a.db lacks its longest sync" in str(error.value)) == is_named
+    assert ("a.db lacks fio's longest sync" in str(error.value)) == is_named
+
+
+FIO = (
+    "fio-3.28\nsync (msec): min=1, max=1800\nsync percentiles (msec):\n"
+    " | 50.00th=[ 4], 99.00th=[35]\nissued rwts: total=0,{},0,0 short={},0,0,0\n"
+)
+PAUSE = {"event": [{"do": "pause", "who": 1, "at_ms": 1, "for_ms": {"samples": "fio.txt"}}]}
+MISREAD = {
+    "fio's longest sync": ("0.15.0", FIO.format(5000, 5000), DISK),
+    "fio's true number of syncs": ("0.16.0", FIO.format(160_000, 20_000), DISK),
+    "the column of the pauses": ("0.16.0", "latency_ms,pause_ms\n1,200\n2,300\n", PAUSE),
+}
+
+
+@pytest.mark.parametrize("row", rows_of(Reader), ids=lambda row: row.notice)
+def test_an_unchanged_file_is_never_blamed_for_a_correction(row, monkeypatch):
+    version, text, keys = MISREAD[row.notice]
+    Path("fio.txt").write_text(text)
+    sweep = partial(raftfast.sweep, "paper", "a.db", vary={"nodes": [3]}, trials=20, **keys)
+    with monkeypatch.context() as patch, reading_as(version):
+        raftfast.check("paper", trials=500, save="b.json", **keys)
+        patch.setattr(opening, "VERSION", version)
+        sweep().close()
+    set_baseline_version(version)
+    verdict = raftfast.check("paper", trials=500, against="b.json", **keys)
+    assert verdict.exit_code == 0
+    assert f"{row.reader} of raftfast {version}" in " ".join(str(verdict).split())
+    with pytest.warns(raftfast.Notice, match=f"began without {row.notice}"):
+        sweep().close()
+    with pytest.warns(raftfast.Notice, match=f"may have begun without {row.notice}"):
+        raftfast.sweep("a.db").close()

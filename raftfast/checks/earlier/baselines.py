@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import warnings
+from functools import partial
 
 import msgspec
 import numpy as np
@@ -21,7 +22,7 @@ from raftfast.scenarios.strategies.named_strategies import without_hash
 from raftfast.scenarios.strategies.strategy_code import Code
 from raftfast.scenarios.variations.shared_faults import fault_of, with_time_unit
 from raftfast.statistics.earlier.format_2 import to_format_3
-from raftfast.sweeps.earlier.corrections import FIO_MAXIMUM
+from raftfast.sweeps.earlier.corrections import Reader, corrected_reader, rows_of
 
 
 def histograms_from_format_1(encoded: str) -> str:
@@ -73,5 +74,7 @@ def has_other_text(code: Code, stored: str, version: str) -> bool:
     return without_hash(stored) == code.name and (code.origin is not None or version != "0.10.0")
 
 
-def may_lack_longest_sync(scenario: Scenario, version: str) -> bool:
-    return is_before(version, FIO_MAXIMUM.release) and FIO_MAXIMUM.concerns(scenario)
+def reader_since(scenario: Scenario, version: str) -> Reader | None:
+    """Return a correction because of which the scenario's files are now read differently."""
+    rows = [row for row in rows_of(Reader, version) if row.concerns(scenario)]
+    return corrected_reader(rows, partial(Scenario.described, scenario.description))

@@ -15,32 +15,35 @@ from raftfast.sweeps.storage.store import Store
 from .corrections import Preset, Trials, behaviour_corrections, rows_of
 
 _TABLES = ("cluster", "protocol", "scenario", "stop")
+_EXAMINED = 500
 
 
 def corrections_since(spec: Spec, version: str) -> list[str]:
     """Return the names of the corrections since `version` that can change a point."""
     if not rows_of(Trials, version):
         return []
-    # Building a scenario is slow, so only the points that differ in these tables are examined.
-    examples = set(spec.strategy_points())
+    # Building a scenario is slow, so a large sweep is examined only at points that differ.
+    examples = {*range(min(spec.size, _EXAMINED)), *spec.strategy_points()}
+    examples.update(spec._covering_points(range(spec.size)))
     for table in _TABLES:
         examples.update(spec.distinct_points(table))
     corrections: list[str] = []
     for point in sorted(examples):
-        corrections += behaviour_corrections(spec.scenario(point), version)
+        with suppress(InputError):  # An invalid point has no results.
+            corrections += behaviour_corrections(spec.scenario(point), version)
     return list(dict.fromkeys(corrections))
 
 
 def corrected_points(spec: Spec, store: Store, points: Iterable[int]) -> list[int]:
     """Return the points that a correction since the file's oldest trials concerns."""
-    if not corrections_since(spec, store.meta.definition()["version"]):
+    if not corrections_since(spec, store.meta.trials_version()):
         return []
     return list(filter(correction_test(spec, store), points))
 
 
 def correction_test(spec: Spec, store: Store) -> Callable[[int], bool]:
     """Return a function that says whether such a correction concerns one point."""
-    rows = rows_of(Trials, store.meta.definition()["version"])
+    rows = rows_of(Trials, store.meta.trials_version())
 
     def is_corrected(point: int) -> bool:
         if not rows:

@@ -8,15 +8,13 @@ from dataclasses import replace
 
 from raftfast._util.arguments import add_argument_hint
 from raftfast.errors import InputError, Notice
-from raftfast.readers import fio
-from raftfast.scenarios.earlier.versions import is_before
 from raftfast.scenarios.scenario import TOP_TABLES
 from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import advise_new_file
-from .corrections import FIO_MAXIMUM
+from .corrections import Reader, corrected_reader, reading_as, rows_of
 from .key_rules import has_site_loss_with_places
 from .preset_conditions import is_configured_alike
 
@@ -31,8 +29,8 @@ def as_begun(spec: Spec, begun: Spec, store: Store, *, may_read_files: bool) -> 
         return with_old_presets
     if differs_only_in_layers(begun, with_old_presets):
         return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
-    if may_read_files and _differs_only_in_longest_sync(store, with_old_presets):
-        problem = f"this sweep began without {FIO_MAXIMUM.notice}, and continues without it"
+    if may_read_files and (row := _only_reader_differs(store, with_old_presets)):
+        problem = f"this sweep began without {row.notice}, and continues without it"
         advise_new_file(store.path, problem)
         parts = replace(begun.parts, trials=spec.trials, adaptive=spec.adaptive)
         return Spec(parts).with_code(spec.parts.codes)
@@ -74,17 +72,33 @@ def differs_only_in_layers(first: Spec, second: Spec) -> bool:
     return False
 
 
-def lacks_longest_sync(store: Store) -> bool:
-    return is_before(store.meta.definition()["version"], FIO_MAXIMUM.release)
+def readers_since(store: Store) -> list[Reader]:
+    return rows_of(Reader, store.meta.definition()["version"])
 
 
-def _differs_only_in_longest_sync(store: Store, spec: Spec) -> bool:
-    if not lacks_longest_sync(store):
-        return False
-    with suppress(InputError), fio.without_maximum():
-        reread = Spec(replace(spec.parts, known={}))
-        return not store.spec().differences(reread)
-    return False
+def _only_reader_differs(store: Store, spec: Spec) -> Reader | None:
+    """Return the correction, if the sweep differs only in how its unchanged files are read."""
+
+    def changes() -> list[str]:
+        return store.spec().differences(Spec(replace(spec.parts, known={})))
+
+    rows = readers_since(store)
+    with suppress(InputError):
+        with reading_as(store.meta.definition()["version"]):
+            is_explained = rows and not changes()
+        return corrected_reader(rows, changes) if is_explained else None
+    return None
+
+
+def warn_of_earlier_reading(spec: Spec, store: Store) -> None:
+    """Warn if a stored sweep may have misread its files, which it never reads again."""
+    rows = readers_since(store) if spec.parts.known else []
+    for row in reversed(rows):
+        if any(row.concerns(spec.scenario(point)) for point in (0, spec.size - 1)):
+            problem = f"this sweep may have begun without {row.notice}"
+            remedy = "to find out, run the command that began it again"
+            warnings.warn(f"{store.path}: {problem}; {remedy}", Notice, stacklevel=3)
+            return
 
 
 def warn_of_earlier_rules(spec: Spec, path: str) -> None:

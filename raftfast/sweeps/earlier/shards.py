@@ -13,25 +13,24 @@ from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import corrections_since
-from .resuming import differs_only_in_layers, is_simulated_alike, lacks_longest_sync
+from .resuming import differs_only_in_layers, is_simulated_alike, readers_since
 
 
-def check_fio_reading(stores: Sequence[Store]) -> None:
+def check_reading(stores: Sequence[Store]) -> None:
     """Raise InputError if two releases may have read different samples from an unchanged file."""
-    earlier = None
-    later = None
-    for store in stores:
-        if lacks_longest_sync(store):
-            earlier = store
-        else:
-            later = store
-    if earlier is None or later is None:
+    earlier = max(stores, key=lambda store: len(readers_since(store)))
+    later = min(stores, key=lambda store: len(readers_since(store)))
+    rows = [row for row in readers_since(earlier) if row not in readers_since(later)]
+    if not rows:
         return
     places = (f"in {earlier.path}", f"in {later.path}")
     changes = differences(earlier.spec().identity, later.spec().identity, places)
-    if changes and all(change.is_file for change in changes):
+    if not changes or not all(change.is_file for change in changes):
+        return
+    scenario = earlier.spec().scenario(0)
+    if notices := [row.notice for row in rows if row.concerns(scenario)]:
         problem = f"belongs to a different sweep than {later.path} ({changes[0]})"
-        cause = f"if that file is fio's output, {earlier.path} lacks its longest sync"
+        cause = f"if that file is unchanged, {earlier.path} lacks {notices[-1]}"
         remedy = "so repeat that shard in a new file"
         raise InputError(f"{problem}; {cause}, {remedy}", source=earlier.path)
 
@@ -79,3 +78,5 @@ def keep_oldest_version(shard: Store, merged: Store) -> None:
     if is_before(version, merged.meta.definition()["version"]):
         with merged.file.writing():
             merged.file.set_meta("version", version)
+    if is_before(shard.meta.trials_version(), merged.meta.trials_version()):
+        merged.meta.set_trials_version(shard.meta.trials_version())

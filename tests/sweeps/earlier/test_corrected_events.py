@@ -8,7 +8,8 @@ import pytest
 import raftfast
 from raftfast import InputError, Notice, Scenario
 from raftfast.scenarios.faults import builtin
-from raftfast.sweeps.earlier.corrections import behaviour_corrections
+from raftfast.sweeps.earlier.corrections import Trials, behaviour_corrections, rows_of
+from raftfast.sweeps.reproducer import Reproducer
 
 FIRST_SHARD = Path(__file__).parents[2] / "data" / "0.9.0" / "overlaps.db.gz"
 """Points 0 and 2 of SWEEP, as 0.9.0 wrote them. It restarted server 0 at 11 s."""
@@ -79,3 +80,30 @@ def test_a_majority_and_a_minority_consist_of_voters(learners):
 def test_two_voters_have_no_minority_that_could_be_lost():
     with pytest.raises(InputError, match="needs 3 or more voters, not 2"):
         Scenario.of("etcd", "site-loss", nodes=3, learners=[2])
+
+
+def test_resuming_a_finished_shard_corrects_it(old):
+    with pytest.warns(Notice, match="corrects results of point 0"):
+        assert digests(old, shard=(1, 2)) == digests(shard=(1, 2))
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("row", rows_of(Trials), ids=lambda row: row.notice[:30])
+def test_resuming_a_finished_sweep_replays_the_points_of_each_correction(
+    row, in_tmp_path, monkeypatch
+):
+    """The row concerns only the last point, which differs from the others in its timeouts."""
+    concerned = row._replace(concerns=lambda scenario: scenario.timeouts.heartbeat_ms == 30)
+    monkeypatch.setattr("raftfast.sweeps.earlier.corrections.CORRECTIONS", [concerned])
+    with monkeypatch.context() as patch:
+        patch.setattr("raftfast.sweeps.storage.opening.VERSION", "0.4.0")
+        raftfast.sweep("paper", "a.db", vary={"heartbeat_ms": [10, 20, 30]}, trials=5).close()
+    monkeypatch.setattr(Reproducer, "_is_same", lambda _, part, block=0: part.point != 2)
+    with pytest.warns(Notice, match="corrects results of point 2"):
+        raftfast.sweep("a.db").close()
+
+    # Once all trials have been reproduced, they are not replayed again.
+    monkeypatch.setattr(Reproducer, "_is_same", lambda *_: True)
+    raftfast.sweep("a.db").close()
+    monkeypatch.setattr(Reproducer, "_is_same", lambda *_: pytest.fail("replayed again"))
+    raftfast.sweep("a.db").close()

@@ -1,0 +1,1 @@
+"""Reads files as earlier releases did, to recognise what those releases stored."""

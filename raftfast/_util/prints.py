@@ -1,13 +1,25 @@
-"""Prevents a strategy's print calls from corrupting the JSON or CSV on a command's stdout."""
+"""Keeps a strategy's print calls out of a command's JSON or CSV, and hides repeated calls."""
 
 from __future__ import annotations
 
+import io
 import os
 import sys
+import threading
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from typing import TextIO
+
+from .arguments import is_command
 
 _VARIABLE = "RAFTFAST_PRINTS_DIVERTED"
 _stdout: list[TextIO] = []
+
+
+def hidden() -> AbstractContextManager[object]:
+    """Discard what a block prints, unless the program's other threads share `sys.stdout`."""
+    if is_command() or threading.active_count() == 1:
+        return redirect_stdout(io.StringIO())
+    return nullcontext()
 
 
 def divert() -> None:

@@ -8,7 +8,7 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 from typing import Any, TypeVar
 
 from raftfast._util import cores
-from raftfast._util.processes import Returned, Task, submitter
+from raftfast._util.processes import Behaviour, Returned, Task, submitter
 from raftfast._util.type_aliases import Progress
 
 Found = TypeVar("Found")
@@ -20,6 +20,7 @@ def run_together(
     tasks_at_most: Mapping[int, int],
     jobs: int | None,
     progress: Progress | None,
+    behaviour: Behaviour | None = None,
 ) -> Generator[tuple[int, Found], None, None]:
     """Yield the number and the result of each computation, once the result is known.
 
@@ -32,7 +33,8 @@ def run_together(
     left = dict(tasks_at_most)
     done = 0
     ready = list(computations)
-    with submitter(work, min(cores.workers(jobs), sum(left.values()))) as (submit, running_max):
+    workers = min(cores.workers(jobs), sum(left.values()))
+    with submitter(work, workers, behaviour) as (submit, running_max):
         while ready or waiting or running:
             while ready:
                 i = ready.pop(0)

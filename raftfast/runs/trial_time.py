@@ -65,6 +65,7 @@ def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0
             size = min(trials - done, affordable, _GROWTH * done, BLOCK)
     finally:
         timer.cancel()
+        timer.join()  # It would keep workers from being forked.
     if seconds < limit_s / 2 and not worker.stopped:
         # Allocating memory and building shortcuts may have taken longer than the trials.
         began = _clock()

@@ -30,8 +30,8 @@ INTRODUCTION = (
     "belong to one thread at a time.\n\n"
     "While your program has other threads, raftfast spawns its workers instead of forking them, "
     "because a forked worker could inherit a held lock. The workers then need about half a second "
-    "to start, and [must be able to import your strategy](strategies.md#using-all-cores). The "
-    "threads of a Jupyter kernel itself do not count."
+    "to start, and a strategy in Python [may run on one core](strategies.md#using-all-cores). The "
+    "threads of a Jupyter kernel and tqdm's monitor do not count."
 )
 MEMBERS = {
     "Scenario": "load from_dict preset replace under with_strategy value settings caveats to_toml",

@@ -143,11 +143,11 @@ def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, is_rough
     assert len(set(timed)) == 2
 
 
-def test_the_time_left_includes_the_stalls(capsys):
+def test_the_time_left_for_the_stalls_includes_the_precise_estimates(capsys):
     now = [0.0]
     reporter = Reporter(1000, clock=lambda: now[0])
     time_left = SimpleNamespace(seconds=lambda *_: 0.0, relative_cost=lambda _: 1.0)
-    forecast = _Forecast(reporter, time_left, 1, math.inf, stalls_s=30, contenders_share=0.5)
+    forecast = _Forecast(reporter, time_left, 1, math.inf, contenders_share=0.5)
     forecast(SweepProgress(100, 0, 0, 0, 1000))
     now[0] = 10
     forecast(SweepProgress(100, 50, 0, 500, 500))
@@ -155,5 +155,14 @@ def test_the_time_left_includes_the_stalls(capsys):
     now[0] = 20
     forecast(SweepProgress(100, 100, 0, 1000, stalled=(50, 100)))
     trials, stalls = capsys.readouterr().err.splitlines()
-    assert trials.endswith(", 40 s left")
+    assert trials.endswith(", 10 s left")
     assert stalls.endswith(", 20 s left")
+
+
+def test_a_forecast_holds_up_the_sweep_only_briefly(monkeypatch):
+    timed = []
+    monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=lambda: 0.2 * len(timed)))
+    timed_by(monkeypatch, lambda point: timed.append(point) or 1.0)
+    spec = Spec.from_dict({"trials": 1, "sweep": {"cluster.nodes": list(range(3, 30))}})
+    estimate.TimeLeft(spec, range(spec.size)).measure(0)
+    assert len(timed) == 3

@@ -58,7 +58,7 @@ def runs_here(load=None):
 
 @pytest.fixture
 def spawned(monkeypatch):
-    monkeypatch.setattr(processes, "forks", lambda: False)
+    monkeypatch.setattr(processes, "_program_forks", lambda: False)
 
 
 def die_within_a_result(_):
@@ -73,7 +73,7 @@ def die_within_a_result(_):
 @pytest.mark.skipif(os.name != "posix", reason="Windows sends whole messages")
 @pytest.mark.parametrize("forks", [True, False])
 def test_a_worker_that_dies_within_a_result_breaks_the_pool(forks, monkeypatch):
-    monkeypatch.setattr(processes, "forks", lambda: forks)
+    monkeypatch.setattr(processes, "_program_forks", lambda: forks)
     monkeypatch.setattr(processes, "_WATCH_S", 0.05)
     with (
         pytest.raises(raftfast.RunError, match="died"),
@@ -344,7 +344,7 @@ def test_a_worker_inherits_no_lock_from_another_thread():
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
-def test_only_the_threads_of_the_program_prevent_a_fork(monkeypatch):
+def test_any_thread_that_may_hold_a_lock_prevents_a_fork(monkeypatch):
     monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: None)
     current = threading.current_thread()
     # Earlier tests may have left threads behind.
@@ -354,9 +354,12 @@ def test_only_the_threads_of_the_program_prevent_a_fork(monkeypatch):
     with thread_with_lock():
         assert not processes.forks()
         with arguments.running_command():
+            assert not processes.forks()
+    with thread_with_lock("raftfast.sweeps.estimate"):
+        assert not processes.forks()
+    for module in ("ipykernel.iostream", "tqdm._monitor"):
+        with thread_with_lock(module):
             assert processes.forks()
-    with thread_with_lock("ipykernel.iostream"):
-        assert processes.forks()
     dict(processes.each_result(process_id, range(2), 2))
     assert processes.forks()
 

@@ -11,6 +11,7 @@ from raftfast._util.printable import in_line, without_commands
 from raftfast.readers.reading import brief_lines, merge_readings, readings
 from .invocation import kept_value
 
+_ADVICE = "raftfast.advice"
 _READINGS_REPORTED = "raftfast.readings_reported"
 
 
@@ -24,6 +25,14 @@ def print_advice(text: str) -> None:
     """Write advice to stderr, unless the command was given -q."""
     if not kept_value("quiet"):
         print_message(text)
+        given_advice().append(text)
+
+
+def given_advice() -> list[str]:
+    """Return the advice that the current command has written so far."""
+    context = click.get_current_context(silent=True)
+    advice: list[str] = [] if context is None else context.meta.setdefault(_ADVICE, [])
+    return advice
 
 
 def shares_terminal() -> bool:

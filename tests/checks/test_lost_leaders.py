@@ -11,7 +11,7 @@ import pytest
 
 import raftfast
 from raftfast.core.constants import COLUMNS_SIZE
-from raftfast.runs.leader_problems import leader_problem
+from raftfast.output.reports.run import RunReport
 from raftfast.runs.long_run import collapse
 from raftfast.scenarios.preset import names
 from tests.support.command import raftfast as command
@@ -181,7 +181,7 @@ def test_a_plain_run_confirms_every_problem_of_a_preset(preset):
         except raftfast.InputError:  # Some presets have a fixed size, or no disk.
             continue
         checked += 1
-        if problem := leader_problem(result):
+        if problem := RunReport(result).json().get("leader_problem"):
             duration_ms = 200 * result.scenario.timeouts.election_ms[1]
             plain = result.scenario.replace(kind="steady", duration_ms=duration_ms, seed=9)
             assert raftfast.run(plain, 20, jobs=1)["leader_changes.mean"] > 5, problem

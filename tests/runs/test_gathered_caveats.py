@@ -1,11 +1,12 @@
 """Each kind of caveat appears where it is true, and not in a similar, healthy scenario."""
 
+from dataclasses import replace
 from itertools import chain
 
 import pytest
 
 from raftfast import Rules, Scenario
-from raftfast.runs.problems import gather_caveats
+from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios import preset
 from raftfast.scenarios.systems.caveats import CONDITIONS
 
@@ -70,7 +71,7 @@ for condition in CONDITIONS:
 
 
 def gathered(name, keys, claim="trials"):
-    return gather_caveats({"": Scenario.of(name, **keys)}, claim)
+    return assess(as_subjects({"": Scenario.of(name, **keys)}, claim))
 
 
 @pytest.mark.parametrize(("name", "affected", "healthy", "words"), KINDS)
@@ -109,13 +110,14 @@ def test_a_preset_says_if_its_check_quorum_also_switches_the_lease(name):
 )
 def test_a_note_on_stability_stands_beside_the_claims_that_it_limits(name, keys, counts):
     claims = "trials", "stability", "outages"
-    assert [len(gathered(name, keys, claim).stability) for claim in claims] == counts
+    assert [len(gathered(name, keys, claim).doubts) for claim in claims] == counts
 
 
 def test_a_note_names_its_sides_unless_they_are_a_sample():
     sides = {"a": Scenario.of("etcd"), "b": Scenario.of("etcd", heartbeat=150)}
-    (note,) = gather_caveats(sides, is_sweep=True).model
-    assert gather_caveats(sides).model == [f"b: {note}"]
+    points = {name: replace(side, is_point=True) for name, side in as_subjects(sides).items()}
+    (note,) = assess(points).model
+    assert assess(as_subjects(sides)).model == [f"b: {note}"]
 
 
 @pytest.mark.parametrize(("places", "count"), [("aab", 1), ("abc", 0)])

@@ -218,7 +218,7 @@ def test_a_sweep_has_the_same_results_with_spawned_workers_and_when_resumed(tmp_
     assert len(contents(tmp_path / "resumed.db")) < 4
     assert sweep_of_rules(tmp_path, "resumed.db", jobs=1) == alone
 
-    monkeypatch.setattr("raftfast._util.processes.forks", lambda: False)
+    monkeypatch.setattr("raftfast._util.processes._program_forks", lambda: False)
     assert sweep_of_rules(tmp_path, "spawned.db", jobs=2, executor="processes") == alone
 
 

@@ -25,4 +25,4 @@ def test_only_an_outage_after_the_last_election_counts(events, count):
     result = raftfast.run({**keys, "scenario.event": events}, 5, jobs=1)
     assert count_without_quorum(result) == count
     summary = " ".join(RunReport(result).document().sections[0])
-    assert ("in every trial the stable leader had no quorum" in summary) == bool(count)
+    assert ("stable leader had no quorum for some time in every trial" in summary) == bool(count)

@@ -294,7 +294,7 @@ def test_an_event_after_the_end_is_named(line):
 
 def test_an_event_after_the_first_leader_is_named():
     done = command("run", "-p", "scenario.event=[{do=crash, who=0, at_ms=9000}]", "-n", "100")
-    assert "(crash) never happens" in done.stderr
+    assert "(crash) never happens" in done.stdout
     early = command("run", "-p", "scenario.event=[{do=crash, who=0, at_ms=100}]", "-n", "100")
     assert "never happens" not in early.stderr
 

@@ -113,7 +113,6 @@ class RawValues:
         size_min: The smallest sample that may breach an absolute threshold without a test.
         may_fail: Whether the absence of a leader may be intended.
         loses_majority: Whether the scenario's own events take down a majority.
-        collapse: Returns a clause if a running cluster keeps no leader, or else "".
         growth: The factor by which the times may grow merely because trials last longer.
         allowed_after_zero_ms: The largest allowed value of a time that was 0 in the baseline.
         timeout_ms: The shortest election timeout of a simulated baseline.
@@ -129,7 +128,6 @@ class RawValues:
     size_min: int = _ELECTIONS_MIN
     may_fail: bool = False
     loses_majority: bool = False
-    collapse: Callable[[], str] = str
     growth: float = 1.0
     allowed_after_zero_ms: float = math.inf
     timeout_ms: float = math.inf

@@ -63,11 +63,12 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
     """
     scenario = source.load()
     from raftfast.output.reports.trace import TraceReport
-    from raftfast.runs.problems import gather_caveats, warn_of_problems
+    from raftfast.runs.problems import as_subjects, assess, warn_before_trials
     from raftfast.runs.traces.trace import trace
 
-    warn_of_problems({"": scenario})
-    advise_once(gather_caveats({"": scenario}).notes)
+    subjects = as_subjects({"": scenario})
+    warn_before_trials(subjects)
+    advise_once(assess(subjects).notes)
     if isinstance(trial, int):
         transcript = trace(scenario, trial, run_args.seed)
     else:

@@ -1,4 +1,4 @@
-"""Warnings about events that never happen, and about partitions that add up."""
+"""Finds partitions that add up, because an earlier one has not ended."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import NamedTuple
 from raftfast.scenarios.faults.fault_events import RANDOM_SIDES, group_numbers
 from raftfast.scenarios.schema import EVENTS, Event
 from raftfast.scenarios.simulated import Simulated
-from raftfast.scenarios.systems.caveats import begins_too_late, late_events
+from raftfast.scenarios.systems.caveats import begins_too_late
 from raftfast.scenarios.values.distributions import fraction_above
 
 _OVERLAP_PROBABILITY_MIN = 0.5
@@ -72,13 +72,6 @@ class _Timetable:
             return False
         duration = partition.event.for_ms
         return duration is None or fraction_above(duration, gap_ms) >= _OVERLAP_PROBABILITY_MIN
-
-
-def event_warnings(simulated: Simulated) -> list[str]:
-    return [
-        *late_events(simulated.scenario, simulated.stop),
-        *cumulative_partition_warnings(simulated),
-    ]
 
 
 def cumulative_partition_warnings(simulated: Simulated) -> Iterator[str]:

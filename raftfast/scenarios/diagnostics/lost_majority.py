@@ -19,17 +19,25 @@ def loses_majority(scenario: Simulated) -> bool:
     events = scenario.scenario.event
     faults = [event for event in events if event.do in (*_SILENCING, *_CUTTING)]
     spans = [(fault, *_span_ms(fault, events)) for fault in faults if fault.at_ms is not None]
-    for event in faults:
-        if event.at_ms is not None:
-            at_ms, _ = _moments_ms(event)
-            together = [other for other, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
-        elif event.for_ms is None and event.do in _SILENCING:
-            return True  # The event repeats, and without an end it hits every server.
-        else:
-            together = [event]
-        if not _keeps_majority(scenario, together):
-            return True
+    repeated = [fault for fault in faults if fault.at_ms is None]
+    if any(fault.for_ms is None and fault.do in _SILENCING for fault in repeated):
+        return True  # Without an end, such an event hits every server.
+    under_way = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
+    for at_ms in {0.0, *(first_ms for _, first_ms, _ in spans)}:
+        timed = [fault for fault, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
+        for beginning in ([], *([fault] for fault in repeated)):
+            if (timed or beginning) and not _keeps_majority(
+                scenario, timed + under_way + beginning
+            ):
+                return True
     return False
+
+
+def _usual_count(fault: Event, scenario: Simulated) -> int:
+    """Return how many repetitions of a fault are usually under way."""
+    if fault.for_ms is None or not fault.every_ms:
+        return 0
+    return min(round(median_ms(fault.for_ms) / fault.every_ms), scenario.cluster.nodes)
 
 
 def _moments_ms(event: Event) -> tuple[float, float]:

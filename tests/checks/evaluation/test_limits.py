@@ -213,6 +213,7 @@ class Gate:
         done = raftfast(*words, cwd=Path.cwd())
         results = csv.DictReader(io.StringIO(done.stdout))
         statuses = {f"{x['metric']} {x['threshold']}": x["status"] for x in results}
+        self.has_lost_leader = statuses.get("unavailable_ms.mean (for every check)") == "breached"
         return done.returncode, statuses[re.split(", | and ", self.row.thresholds)[0]]
 
     def write_baseline(self, old, number):
@@ -245,7 +246,8 @@ def test_a_limit_holds_and_is_breached_at_its_edges(gate, row):
     for between in {passes + row.step, fails - row.step} - {passes, fails}:
         code, status = gate.run(between)
         assert status == "undecided"
-        assert code == 0 or "default" in row.mode  # Another default may be breached first.
+        # Another default may be breached first, and heavy loss can leave no lasting leader.
+        assert code == 0 or "default" in row.mode or gate.has_lost_leader
 
 
 @pytest.mark.sampled

@@ -88,14 +88,16 @@ def test_a_missing_baseline_is_not_blamed_for_an_unchecked_limit():
 )
 def test_the_search_for_spikes_decides_the_status(elections, months, code, status, monkeypatch):
     run = SpikeRun(elections, months, ("latency spikes",))
-    monkeypatch.setattr(needless, "confirming_run", lambda *_: run)
+    monkeypatch.setattr("raftfast.runs.long_run.needless.confirming_run", lambda *_: run)
     exit_code, result = checked(scale=3, **SPIKES)
     assert (exit_code, result.status) == (code, status)
     assert ("caused no election in 3 days" in result.words) == (status == "ok")
 
 
 def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
-    monkeypatch.setattr(needless, "confirming_run", lambda *_: SpikeRun(30, 1.0))
+    monkeypatch.setattr(
+        "raftfast.runs.long_run.needless.confirming_run", lambda *_: SpikeRun(30, 1.0)
+    )
     code, result = checked(40, scale=3, pre_vote="on", **SPIKES, **pauses(3000))
     assert (code, result.value) == (3, pytest.approx(60, abs=3))
 
@@ -181,7 +183,8 @@ def test_the_interpreted_backend_gets_no_limit_that_takes_minutes(options, has_l
 )
 def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, sizes):
     cluster = raftfast.Scenario.of("etcd", nodes=3, writes_per_s=200, persist_ms=disk)
-    with mock.patch.object(needless, "_measured", wraps=needless._measured) as measured:
+    rates = needless.MonthlyRate
+    with mock.patch.object(rates, "estimated", wraps=rates.estimated) as measured:
         needless.NeedlessRates(cluster).for_limit(limit)
     assert [call.args[1] for call in measured.call_args_list] == sizes
 
@@ -193,7 +196,9 @@ def test_init_writes_no_limit_that_would_be_unchecked(capsys):
 
 @pytest.mark.slow
 def test_init_writes_no_limit_that_the_search_for_spikes_would_breach(monkeypatch):
-    monkeypatch.setattr(needless, "confirming_run", lambda *_: SpikeRun(30, 0.1))
+    monkeypatch.setattr(
+        "raftfast.runs.long_run.needless.confirming_run", lambda *_: SpikeRun(30, 0.1)
+    )
     event = '{do="pause",who="leader",every_ms="1 day",for_ms=3000}'
     own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", "-platency={lognormal=[3,1]}")
     assert 600 < float(own.removeprefix("<=")) < 1000

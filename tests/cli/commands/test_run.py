@@ -473,7 +473,8 @@ def test_an_event_is_missed_only_after_the_end_of_the_longest_trial(stop, metric
     keys = [*stop, "network.latency_ms=10"]
     end_ms = package.run(Scenario.from_dict({}, overrides=keys), 5)[metric] + after_ms
     events = ", ".join(f"{{do=restart, who=0, at_ms={end_ms + x}}}" for x in (-1, 1))
-    said = raftfast("run", "-n5", *(f"-p{x}" for x in keys), f"-pscenario.event=[{events}]").stderr
+    said = raftfast("run", "-n5", *(f"-p{x}" for x in keys), f"-pscenario.event=[{events}]").stdout
+    said = " ".join(said.split())
     assert re.findall(r"event\[(\d)\] .* trials end by (\S+) s", said) == [
         ("1", f"{end_ms / 1000:g}")
     ]

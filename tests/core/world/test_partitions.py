@@ -85,6 +85,7 @@ def test_messages_are_lost_exactly_between_the_traced_sides(for_ms: int | None) 
             assert event.sides in (None, sides)
 
 
+@pytest.mark.filterwarnings("ignore:the partitions .* add up")
 def test_a_trial_forgets_the_sides_of_the_previous_trial() -> None:
     scenario = steady(partition([[0]], 0), {**RANDOM, "at_ms": 10})
     lost = [trace(scenario, trial).outcome["lost"] for trial in range(8)]

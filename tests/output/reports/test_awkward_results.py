@@ -19,7 +19,9 @@ pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
 # These figures come from other trials than those of the tables.
-LEADER_PROBLEM = re.compile(r"(?:no leader for|does not last in) about \d+ %")
+LEADER_PROBLEM = re.compile(
+    r"(?:no leader for|does not last in) about \d+ %(?: of the time at [^.]*)?"
+)
 NO_RESULT = re.compile(
     r"(?:\./|etcd-)\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b"
 )
@@ -184,9 +186,9 @@ def test_a_summary_does_not_hide_the_opposite_result():
     with_tail = [9000 if place % 10 == 0 else 0.8 * ms for place, ms in enumerate(usual)]
     text = checked_text(raftfast.compare(usual, with_tail, names=["a", "b"]))
     assert re.search(r"% faster .* On average, b is \d+ % slower", text)
-    vary = {"election-timeout": [500, 1000], "latency": [1, 400]}
-    with raftfast.sweep("etcd", vary=vary, n=100, executor="threads") as points:
-        assert "direction" in str(raftfast.compare(points, by="election-timeout"))
+    vary = {"election": ["1000..1100", "1000..1600"], "latency": [1, 60]}
+    with raftfast.sweep("paper", vary=vary, n=100, executor="threads") as points:
+        assert "direction" in str(raftfast.compare(points, by="election"))
 
 
 def test_a_cluster_without_a_leader_never_looks_good():

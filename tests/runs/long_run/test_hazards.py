@@ -8,7 +8,7 @@ from raftfast.runs.long_run import spikes
 from raftfast.runs.long_run.hazards import Hazards, find_hazards
 from raftfast.runs.long_run.spikes import SpikeRun, confirming_run
 from raftfast.runs.margins import margin_ms
-from raftfast.runs.problems import failures
+from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.sweeps.analysis.verification.stability import harshest_conditions
 
@@ -62,7 +62,7 @@ def test_only_the_ranges_of_possible_candidates_count(third):
     keys = {"nodes": 3, "heartbeat": 200, "check_quorum": True, "timeouts.server": ranges}
     healthy = Scenario.of("paper", **keys | third)
     assert margin_ms(healthy) == 800
-    assert failures(healthy, healthy._real_system) == []
+    assert assess(as_subjects({"": healthy})).failures == []
     with pytest.raises(InputError, match=r"shortest election timeout \(150\)"):
         Scenario.of("paper", **keys)
 

@@ -15,7 +15,7 @@ from raftfast.scenarios.systems.system_limits import system_limits
 from raftfast.tuning.choices import Choices
 from tests.support.command import raftfast as run_command
 
-_, UNADVISED, NEEDS, REFUSED, FAILS = Severity
+*_, UNADVISED, NEEDS, REFUSED, FAILS, _ = Severity
 NO_LEADER = "so no leader would last"
 
 
@@ -28,7 +28,13 @@ LIMITS = [
     ("etcd", {"election.low": 500}, {"election.low": 490}, REFUSED, "at least 5 times"),
     ("etcd", {"timeouts.scale": 50}, {"timeouts.scale": 51}, REFUSED, "at most 50000"),
     ("etcd", {"heartbeat": 200}, {"heartbeat": 300}, REFUSED, "at least 5 times"),
-    ("k3s", {"latency": 250}, {"latency": 260}, UNADVISED, "which is 5.2 s here"),
+    (
+        "k3s",
+        {"latency": 250},
+        {"latency": 260},
+        UNADVISED,
+        "which is 5.2 s for the trip to the nearest majority",
+    ),
     ("consul", {"timeouts.scale": 0.4}, {"timeouts.scale": 0.5}, REFUSED, "a whole number"),
     ("consul", {"latency": 25}, {"latency": 26}, UNADVISED, "at most 50 ms"),
     ("vault", {"election.low": 3000}, {"election.low": 2000}, NEEDS, "vary performance_multiplier"),
@@ -247,6 +253,6 @@ def test_judging_a_strategy_changes_neither_its_state_nor_its_results(monkeypatc
         return has_warned, (digest, random.random(), next(counter), instance.calls)
 
     has_warned, judged = outcome()
-    monkeypatch.setattr("raftfast.runs.api.warn_of_problems", lambda sides: None)
+    monkeypatch.setattr("raftfast.runs.api.warn_before_trials", lambda sides: None)
     assert has_warned
     assert outcome() == (False, judged)

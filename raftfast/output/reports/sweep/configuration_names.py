@@ -7,6 +7,9 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
+import numpy as np
+
+from raftfast._util.array_types import Bools
 from raftfast._util.wording import joined, number, plural, time_text
 from raftfast.output.reports.metrics import listed, rate_name
 from raftfast.scenarios.keys.range_parts import PART_KEYS, timeout_range
@@ -108,11 +111,30 @@ class ConfigurationNames:
         values = self.recommendation.condition_at(column)
         return condition_text({key: values[key] for key in self.conditions})
 
-    def within(self, column: int) -> str:
-        """Return a phrase such as " under site-loss", or "" if there is a single condition."""
-        if not self.conditions:
+    def within(self, column: int, keys: list[str] | None = None) -> str:
+        """Return a phrase such as " under site-loss", or "" if there is no key to name."""
+        keys = self.conditions if keys is None else keys
+        if not keys:
             return ""
-        return f" {'under' if self.are_faults else 'at'} {self.condition(column)}"
+        values = self.recommendation.condition_at(column)
+        condition = condition_text({key: values[key] for key in keys})
+        return f" {'under' if keys == ['under'] else 'at'} {condition}"
+
+    def blamed(self, column: int, is_better: Bools) -> str:
+        """Like `within`, but name only the keys by which other conditions are clearly better."""
+        condition_at = self.recommendation.condition_at
+        values = condition_at(column)
+        if not is_better.any():
+            return ""
+        keys: set[str] = set()
+        for other in map(condition_at, np.flatnonzero(is_better)[:_CONDITIONS_COMPARED].tolist()):
+            differing = [key for key in self.conditions if other[key] != values[key]]
+            keys.update(differing if len(differing) == 1 else ())
+        return self.within(column, [key for key in self.conditions if key in keys] or None)
+
+    def checked_in(self, column: int) -> str:
+        """Like `within`, but without the built-in scenario, which a stability check leaves out."""
+        return self.within(column, [key for key in self.conditions if key != "under"])
 
     def located(self, found: WorstProblem, text: str) -> str:
         """Name the condition of a problem before its `text`, unless it is the same in all."""

@@ -122,10 +122,10 @@ def test_no_command_overlooks_rare_spikes(rough_rates):
     names = ["short", "long", "longer"]
     compared = raftfast.compare(short, long, longer, names=names, stalls=stalls, trials=10)
     verdicts = [(price.omits_spikes, price.beaten_by) for price in compared.prices]
-    assert verdicts == [(True, None), (False, None), (False, "long")]
+    assert verdicts == [(False, None), (False, None), (False, "long")]
+    assert compared.prices[0].expectation.needless_per_month > 100
     text = " ".join(str(compared).split())
-    assert "Rare latency spikes may cause needless elections with short." in text
-    assert "without spikes: long offers the best trade-off" in text
+    assert "Needless elections with short come mostly from latency spikes." in text
 
     swept = recommend(short, {"election-timeout": [500, 2000]}, stalls=stalls)
     assert swept.rows()[1]["needless_per_month"] > 100

@@ -20,18 +20,10 @@ class HeartbeatGaps:
         self.network = self.outsiders.network
         self.strategy = self.outsiders.timeouts.strategy
         self.nodes = self.outsiders.nodes
-        # See `note_irregular`.
-        self.irregular_from = 0
-        self.irregular_until = 0
 
     def are_regular(self, period: int, latency_ns: int) -> bool:
         """Return whether each heartbeat reaches every follower before the next one is sent."""
         return self.lost.size == 0 and latency_ns < period
-
-    def note_irregular(self, now: int, period: int) -> None:
-        """Suspend skipping for some heartbeats, because the next attempts would fail too."""
-        self.irregular_from = now
-        self.irregular_until = now + IRREGULAR_HEARTBEATS * period
 
     def set_bounds(self, server: int, now: int, period: int, latency_ns: int) -> None:
         """Set the range of `gap_ms` to cover a follower's average gaps from `now` (ns) on."""

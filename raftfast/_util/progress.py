@@ -10,6 +10,8 @@ from .type_aliases import Progress
 class DetailedProgress(ABC):
     """A progress callback that also shows unfinished work, and the kind of work that is counted."""
 
+    context: str = ""  # text to show before the counts
+
     @abstractmethod
     def __call__(self, done: int, total: int, running: float = 0.0) -> None:
         """Show the counts. `running` is the sum of the finished fractions of the running units."""

@@ -15,6 +15,7 @@ from raftfast._util.error_messages import show, unknown_key
 from raftfast._util.wording import counted, joined
 from raftfast.errors import InputError
 from raftfast.scenarios.schema import EVENTS, KEYS, RECORD_KEYS
+from raftfast.scenarios.values.distributions import amended
 from raftfast.scenarios.values.user_values import Given
 from raftfast.scenarios.values.value_types import Key
 
@@ -113,7 +114,8 @@ def apply(merged: Given) -> Given:
             problem = f"is given twice, also as {field.key}"
         if problem:
             raise InputError(problem, key=key, source=merged.layer(key).source)
-        events[field.event or 0][field.name] = merged.values[key]
+        event = events[field.event or 0]
+        event[field.name] = amended(event.get(field.name), merged.values[key])
         rank[field.key] = rank[key]
     return replace(merged, values={**merged.values, EVENTS: events}, rank=rank)
 

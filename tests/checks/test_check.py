@@ -285,7 +285,7 @@ def test_files_are_compared_by_their_contents(here: Folder) -> None:
     here.write("1.5\n2.5\n5\n", "two.csv")
     done = here.check("--against", "b.json")
     assert done.code == 4
-    assert "network.latency_ms: a file with contents" in done.err
+    assert "network.latency_ms.samples: a file with contents" in done.err
 
 
 def test_names_and_the_order_of_scenarios_do_not_matter(here: Folder) -> None:

@@ -40,7 +40,7 @@ def as_begun(spec: Spec, begun: Spec, store: Store, *, may_read_files: bool) -> 
 def _warn_of_changed_preset(spec: Spec, begun: Spec, path: str) -> None:
     changed = differences(begun.identity, spec.identity, ("then", "now"))
     if changed and not is_simulated_alike(begun.with_code(spec.parts.codes), spec):
-        keys = ", ".join(change.key for change in changed)
+        keys = ", ".join(dict.fromkeys(change.key for change in changed))
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
         warnings.warn(f"{path}: {problem}; {add_argument_hint(remedy)}", Notice, stacklevel=2)

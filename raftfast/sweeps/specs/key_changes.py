@@ -8,12 +8,15 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from raftfast._util.error_messages import show
-from raftfast._util.wording import common_prefix_length
+from raftfast._util.wording import common_prefix_length, time
 from raftfast.scenarios.keys.notation import show_value
+from raftfast.scenarios.schema import EVENTS, LINKS
 from .axes import canonical
 from .identity import SWEPT, Identity
 
 _CONTEXT_CHARACTERS = 30
+_FIELDS_MAX = 4
+_HOUR_MS = 3_600_000
 _NOTHING: Any = object()
 
 
@@ -21,6 +24,7 @@ class KeyChange(NamedTuple):
     """A key that differs between two identities, with its two values as they are shown.
 
     `places` label the two identities, and `position` is the first index at which two axes differ.
+    `field` is the part of the key's value that differs, such as "[1].for_ms".
     """
 
     key: str
@@ -30,10 +34,12 @@ class KeyChange(NamedTuple):
     position: int | None = None
     note: str = ""
     is_file: bool = False
+    field: str = ""
 
     def __str__(self) -> str:
         at = "" if self.position is None else f"[{self.position}] is "
-        text = f"{self.key}: {at}{self.before} {self.places[0]}, {self.after} {self.places[1]}"
+        text = f"{self.before} {self.places[0]}, {self.after} {self.places[1]}"
+        text = f"{self.key}{self.field}: {at}{text}"
         return f"{text} ({self.note})" if self.note else text
 
 
@@ -56,12 +62,36 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
             )
             before, after = before[at], after[at]
         value_key = key.rpartition(": ")[2] if at is None else key.removeprefix(SWEPT)
-        shown = _shown(value_key, before), _shown(value_key, after)
-        if _may_hide_difference(before, after, shown):
-            shown = _around_difference(before, after)
         is_file = _is_file(before) and _is_file(after)
-        changes.append(KeyChange(key, *shown, places, at, is_file=is_file))
+        for field, old, new in _differing_fields(before, after):
+            name = field.rpartition(".")[2] or value_key
+            shown = _shown(name, old), _shown(name, new)
+            if _may_hide_difference(old, new, shown):
+                shown = _around_difference(old, new)
+            changes.append(KeyChange(key, *shown, places, at, is_file=is_file, field=field))
     return changes
+
+
+def _differing_fields(before: Any, after: Any, field: str = "") -> list[tuple[str, Any, Any]]:
+    """Return the fields in which two tables differ, or the whole values if that says more."""
+    if _NOTHING not in (before, after) and canonical(before) == canonical(after):
+        return []
+    old, new = _fields(before), _fields(after)
+    found = []
+    if old.keys() & new.keys():
+        for name in dict.fromkeys([*old, *new]):
+            values = old.get(name, _NOTHING), new.get(name, _NOTHING)
+            found += _differing_fields(*values, field + name)
+    return found if 0 < len(found) <= _FIELDS_MAX else [(field, before, after)]
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    """Return the parts of a table or of a list of tables, by the text that follows its key."""
+    if isinstance(value, list) and all(isinstance(entry, Mapping) for entry in value):
+        return {f"[{index}]": entry for index, entry in enumerate(value)}
+    if isinstance(value, Mapping) and not _is_file(value):
+        return {f".{name}": part for name, part in value.items()}
+    return {}
 
 
 def _may_hide_difference(before: Any, after: Any, shown: tuple[str, str]) -> bool:
@@ -75,7 +105,7 @@ def _may_hide_difference(before: Any, after: Any, shown: tuple[str, str]) -> boo
 
 def _around_difference(before: Any, after: Any) -> tuple[str, str]:
     """Show two values from shortly before their first difference."""
-    texts = [show(value, width=sys.maxsize) for value in (before, after)]
+    texts = [show(_in_order(value), width=sys.maxsize) for value in (before, after)]
     start = max(0, common_prefix_length(texts) - _CONTEXT_CHARACTERS)
     if max(map(len, texts)) <= 2 * _CONTEXT_CHARACTERS:
         start = 0
@@ -89,6 +119,13 @@ def _around_difference(before: Any, after: Any) -> tuple[str, str]:
     return excerpt(texts[0]), excerpt(texts[1])
 
 
+def _in_order(value: Any) -> Any:
+    """Sort the fields of all tables, as a baseline does."""
+    if isinstance(value, Mapping):
+        return {name: _in_order(value[name]) for name in sorted(value)}
+    return list(map(_in_order, value)) if isinstance(value, list) else value
+
+
 def _is_file(value: Any) -> bool:
     return isinstance(value, Mapping) and set(value) == {"sha256"}
 
@@ -97,8 +134,12 @@ def _shown(key: str, value: Any) -> str:
     if value is _NOTHING:
         return "unset"
     if _is_file(value):
-        return f"a file with contents {value['sha256'][:12]}"
-    shown = show_value(key, value)
+        is_list = key.endswith((EVENTS, LINKS))
+        kind = "values and files with the hash" if is_list else "a file with contents"
+        return f"{kind} {value['sha256'][:12]}"
+    if key.endswith("_ms") and isinstance(value, int | float) and value >= _HOUR_MS:
+        return time(value)
+    shown = show_value(key, _in_order(value) if isinstance(value, list) else value)
     if isinstance(value, list) and shown.endswith("..."):
         shown += f" ({len(value)} values)"
     return shown

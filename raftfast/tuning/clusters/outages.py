@@ -182,8 +182,10 @@ class _OutageRules:
         # The cluster's outage begins with the searcher that completes a majority, or the last one.
         start_s = max(sorted(since_s.values())[: self.majority])
         unavailable = len(lacking)
-        if _were_all_down(others_data, start_s, end_s):
-            unavailable += len(others_data)
+        # A member whose log begins later is unknown, and not down.
+        begun = [data for data in others_data if data.spans[0][0] <= end_s]
+        if _were_all_down(begun, start_s, end_s):
+            unavailable += len(begun)
         if unavailable >= self.majority and end_s - start_s >= self.shortest_s:
             yield search.outage(start_s, end_s, (), is_ongoing=is_ongoing)
         else:

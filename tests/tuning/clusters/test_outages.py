@@ -237,3 +237,17 @@ def test_a_follower_with_a_newer_term_is_named_if_it_was_unreachable(tmp_path, s
     for lines, expected in ([missed], ("rejoin", "s3")), ([], ("unknown", None)):
         files = hashicorp(tmp_path, system, a=[*lines, *deposed])
         assert [(x.cause, x.returned) for x in read_cluster(files).elections] == [expected]
+
+
+def test_a_member_whose_log_begins_later_is_not_down(tmp_path):
+    history = running()
+    history.campaign(DAY_S, 1, 90)
+    history.slow_sync(DAY_S + 200, 1, 1100)
+    for member in (0, 2):
+        history.slow_sync(3 * DAY_S, member, 1100)
+    files = history.write_logs(tmp_path, 5)
+    for file in (files[0], files[2]):
+        lines = Path(file).read_text("utf-8").splitlines(keepends=True)
+        first = next(at for at, line in enumerate(lines) if "slow fdatasync" in line)
+        Path(file).write_text("".join(lines[first:]), "utf-8")
+    assert outages(files) == [(90, (IDS[1],), False)]

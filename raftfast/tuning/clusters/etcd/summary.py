@@ -72,6 +72,8 @@ _PAGE_LAG_S = 120
 """A page may have been read this many seconds after its `taken_s`."""
 _EXIT_S = 10
 """Controllers that lose their leases within this many seconds count as one loss."""
+_PING_FACTOR = 1.25
+"""The probes give a round trip to within about this factor."""
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -561,24 +563,30 @@ class EtcdSummary:
         return fsyncs, count / seconds if seconds else None
 
     def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
-        """Return the median round trips between members, using ping where metrics are missing."""
-        medians_ms: dict[frozenset[str | None], float] = {}
+        """Return the round trips between members, using ping where metrics are missing."""
+        links_ms: dict[frozenset[str | None], float] = {}
         for page in self.pages:
-            for other, round_trips in page.round_trips.items():
-                if (median_ms := round_trips.median_ms()) is not None:
+            for other, probes in page.round_trips.items():
+                if (probed_ms := probes.round_trip_ms()) is not None:
                     link = frozenset((page.member, other))
                     # Both ends measure the same link. Take the shorter time, because a stall at one
                     # end can only lengthen the measurement.
-                    medians_ms[link] = min(median_ms, medians_ms.get(link, math.inf))
+                    links_ms[link] = min(probed_ms, links_ms.get(link, math.inf))
+        links_ms = {link: self._refined_ms(links_ms[link]) for link in links_ms}
         ping_ms = max(self.pings_ms, default=None)
         rows = []
         for sender in ids:
             row = (
-                0.0 if sender == peer else medians_ms.get(frozenset((sender, peer)), ping_ms)
+                0.0 if sender == peer else links_ms.get(frozenset((sender, peer)), ping_ms)
                 for peer in ids
             )
             rows.append(tuple(row))
         return tuple(rows)
+
+    def _refined_ms(self, probed_ms: float) -> float:
+        """Prefer a ping that agrees with the probes. A ping that does not is of another link."""
+        low_ms, high_ms = probed_ms / _PING_FACTOR, probed_ms * _PING_FACTOR
+        return max((ms for ms in self.pings_ms if low_ms <= ms <= high_ms), default=probed_ms)
 
 
 def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:

@@ -44,6 +44,7 @@ _PROBE_S = 15
 """The average time in seconds between two round-trip measurements. A member probes each peer twice
 every 30 seconds."""
 _PROBES_MIN = 4
+_TRIPS_PER_PROBE = 1.5
 _WARNINGS_MAX = 3
 _MS_TIMESTAMP_MIN = 1e11
 """The threshold above which a Unix time is read as milliseconds rather than seconds."""
@@ -95,22 +96,35 @@ class Cumulative:
         when all values are similar. Otherwise, a few long values have distorted the mean, and the
         median is interpolated within its bucket.
         """
-        if (histogram := self.histogram()) is None:
+        return self._quantile_ms(0.5, 1.0) if self.histogram() else None
+
+    def round_trip_ms(self) -> float | None:
+        """Estimate the network's round trip from etcd's probes, or return None as `median_ms` does.
+
+        One of a member's two probes opens a new connection each time, and thus takes two round
+        trips, or more with TLS. Buckets double in size, so the two probes never share a bucket.
+        """
+        if self.histogram() is None:
             return None
-        total = sum(histogram.counts)
-        below = 0
-        low_ms = 0.0
-        for limit_ms, count in zip(histogram.limits_ms, histogram.counts, strict=True):
-            if count and 2 * (below + count) >= total:
-                break
-            below += count
-            low_ms = limit_ms
-        mean_ms = 1000 * self.sum_s / total
-        if low_ms < mean_ms <= limit_ms:
-            return mean_ms
-        if limit_ms == math.inf:
-            return low_ms
-        return low_ms + (limit_ms - low_ms) * (total / 2 - below) / count
+        if self._bucket(0.25) == self._bucket(0.75):  # Old versions have only one probe.
+            return self.median_ms()
+        return self._quantile_ms(0.25, _TRIPS_PER_PROBE)
+
+    def _bucket(self, fraction: float) -> tuple[float, float]:
+        """Return the limits in seconds of the bucket that holds a quantile."""
+        buckets = pairwise([0.0, *sorted(self.counts)])
+        return next(ends for ends in buckets if self.counts[ends[1]] >= fraction * self.total)
+
+    def _quantile_ms(self, fraction: float, mean_divisor: float) -> float:
+        low_s, limit_s = self._bucket(fraction)
+        mean_s = self.sum_s / self.total / mean_divisor
+        if low_s < mean_s <= limit_s:
+            return 1000 * mean_s
+        if limit_s == math.inf:
+            return 1000 * low_s
+        below = self.counts.get(low_s, 0)
+        part = (fraction * self.total - below) / (self.counts[limit_s] - below)
+        return 1000 * (low_s + part * (limit_s - low_s))
 
 
 @dataclass

@@ -1,0 +1,42 @@
+"""What `tune` reads and says about a cluster across regions."""
+
+import math
+from types import SimpleNamespace
+
+import pytest
+
+import raftfast
+from raftfast.tuning.clusters.etcd.summary import EtcdSummary
+from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative
+
+LIMITS_S = [0.0001 * 2**power for power in range(16)] + [math.inf]
+
+
+def probes(times_ms):
+    counts = {limit: sum(ms / 1000 <= limit for ms in times_ms) for limit in LIMITS_S}
+    return Cumulative(counts, sum(times_ms) / 1000)
+
+
+@pytest.mark.parametrize("round_trip_ms", [0.9, 86, 132, 192])
+@pytest.mark.parametrize("trips", [(1, 2), (1, 1)])
+def test_a_probe_that_opens_a_connection_does_not_lengthen_the_link(round_trip_ms, trips):
+    found = probes([round_trip_ms * factor for factor in trips] * 50)
+    assert found.round_trip_ms() == pytest.approx(round_trip_ms)
+
+
+@pytest.mark.parametrize(
+    ("pings_ms", "expected_ms"), [([192], 192), ([1, 86, 132], 180), ([], 180)]
+)
+def test_only_a_ping_of_the_same_link_replaces_the_probes(pings_ms, expected_ms):
+    assert EtcdSummary._refined_ms(SimpleNamespace(pings_ms=pings_ms), 180) == expected_ms
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interval_ms", [100, 500, 1000])
+def test_a_bound_from_the_heartbeat_interval_is_named(interval_ms):
+    cluster = raftfast.Scenario.of("etcd", heartbeat_interval=interval_ms, election_timeout=5000)
+    advice = raftfast.tune(cluster, stalls_per_day=0.01, stall_ms=50)
+    assert advice.limited_by == "heartbeat-interval"
+    assert (
+        "heartbeat-interval" in " ".join(str(advice).split()).partition("The search tried")[2][:150]
+    )

@@ -154,7 +154,7 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     rows = ranking.rows
     keys = ranking.settings
     if len(rows) > 1:
-        keys = [key for key in keys if any(row[key] != rows[0][key] for row in rows)]
+        keys = _telling_keys(rows, keys, names)
         _zoom(axes, *(_numbers(rows, name) for name in names))
     for group, label, look in zip(groups, labels, looks, strict=False):
         x, y = (_numbers(group.rows, name) for name in names)
@@ -162,7 +162,7 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
         axes.plot(x, y, "o-", linewidth=1, drawstyle="steps-post", **look)
         explain(axes, x, y, [_tooltip(row, ranking, names) for row in group.rows])
         if len(groups) == 1:
-            _label_points(axes, x, y, [_label(row, keys) for row in group.rows])
+            _label_points(axes, _shared_labels(group.rows, keys, names))
     if len(groups) == 1:
         set_heading(axes, f"labels: {_names(keys)}" if keys else "")
     elif 0 < len(groups) <= len(COLOURS):
@@ -170,6 +170,36 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     axes.set_xlabel(metric_name(names[0]))
     axes.set_ylabel(metric_name(names[1]))
     return figure
+
+
+def _equal_points(
+    rows: Sequence[PointRow], names: Sequence[str]
+) -> dict[tuple[float, ...], list[PointRow]]:
+    """Group the rows by their position in the plot."""
+    groups: dict[tuple[float, ...], list[PointRow]] = {}
+    for row in rows:
+        groups.setdefault(tuple(_numbers([row], name)[0] for name in names), []).append(row)
+    return groups
+
+
+def _telling_keys(rows: Sequence[PointRow], keys: Sequence[str], names: Sequence[str]) -> list[str]:
+    """Return the keys whose values differ between positions."""
+    groups = _equal_points(rows, names).values()
+    return [
+        key
+        for key in keys
+        if len({frozenset(str(row[key]) for row in equal) for equal in groups}) > 1
+    ]
+
+
+def _shared_labels(
+    rows: Sequence[PointRow], keys: Sequence[str], names: Sequence[str]
+) -> dict[tuple[float, ...], str]:
+    """Return one label for each position."""
+    return {
+        at: shorten(", ".join(dict.fromkeys(_label(row, keys) for row in equal)), _LABEL_MAX)
+        for at, equal in _equal_points(rows, names).items()
+    }
 
 
 def _zoom(axes: Axes, x: Floats, y: Floats) -> None:
@@ -199,14 +229,14 @@ def _logarithmic_from(axes: Axes, least: float, *, has_zero: bool) -> None:
         axes.set_ylim(bottom=least / 1.8)
 
 
-def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> None:
+def _label_points(axes: Axes, labels: Mapping[tuple[float, ...], str]) -> None:
     """Label each point on a side where the label covers no neighbour, if there is such a side."""
-    positions = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
-    for i, label in enumerate(labels):
+    positions = (axes.transData + axes.transAxes.inverted()).transform(np.array(list(labels)))
+    for i, ((x, y), label) in enumerate(labels.items()):
         neighbours = np.delete(positions, i, axis=0) - positions[i]
         length = _CHARACTER_WIDTH * (len(label) + 2)
         if place := _free_place(neighbours, length, room_below=positions[i, 1]):
-            axes.annotate(label, (x[i], y[i]), textcoords="offset points", fontsize=8, **place)
+            axes.annotate(label, (x, y), textcoords="offset points", fontsize=8, **place)
 
 
 def _free_place(neighbours: Floats, length: float, room_below: float) -> dict[str, Any] | None:

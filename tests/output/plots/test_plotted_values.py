@@ -135,3 +135,27 @@ def test_the_tail_of_a_run_counts_censored_trials_as_slower():
     assert (times[-1], shares[-1]) == pytest.approx((190, 2 * result.censored))
     # The curve comes from a histogram, so it may be off by a trial.
     assert shares == pytest.approx([2 * (elections > time).sum() for time in times], abs=2.1)
+
+
+@pytest.mark.slow
+def test_equal_points_of_a_frontier_share_a_label(tmp_path):
+    swept = {"election-timeout": [1000, 2000], "under": ["leader-crash", "site-loss"]}
+    spec = {"trials": 50, "base": {"preset": "etcd"}, "sweep": swept}
+    with raftfast.sweep(spec, stalls=(1, {"lognormal": [400, 0.8]}), jobs=1) as points:
+        axes = points.plot(metric="failover_ms", frontier="needless_per_month")
+    assert sorted(text.get_text() for text in axes.texts) == ["1000", "2000"]
+
+
+@pytest.mark.slow
+def test_the_plot_of_a_query_draws_the_values_that_decided(tmp_path):
+    swept = {
+        "election.low": list(range(200, 700, 50)),
+        "election.ratio": [1.1, 1.3, 2],
+        "latency": [2, 20],
+    }
+    spec = {"trials": 100, "base": {"preset": "paper"}, "sweep": swept}
+    with raftfast.sweep(spec, stalls=(1, {"lognormal": [80, 0.8]}), jobs=1) as points:
+        (best,) = points.recommend("failover_p99_ms", where="latency=20").rows(1)
+        assert best["failover_p99_ms"] not in points["failover_p99_ms"]
+        axes = points.plot(metric="failover_p99_ms", where="latency=20", x="election.low")
+    assert any(best["failover_p99_ms"] in list(line.get_ydata()) for line in axes.lines)

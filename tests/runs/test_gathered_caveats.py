@@ -62,6 +62,11 @@ BY_CONDITION = {
     "nobody writes": ("mongodb", {}, {"writes_per_s": 1}),
     "the cluster keeps running": ("redis-cluster", {"kind": "steady"}, {}),
     "servers restart without state": ("pysyncobj", {**event("crash"), "persistence": "none"}, {}),
+    "a server has a longer timeout": (
+        "tikv",
+        {"timeouts.server": [{"id": 0, "election_ms": "50s..60s"}]},
+        {"timeouts.server": [{"id": 0, "election_ms": "9s..12s"}]},
+    ),
     "timeouts are hardly random": ("logcabin", {"election": [500, 501]}, {"election": [500, 502]}),
     "only check quorum or the lease is on": ("raft-rs", {"check_quorum": True}, {}),
 }

@@ -1,8 +1,9 @@
 """Compares the recorded failovers of real systems with their presets.
 
 It prints the table in docs/background/validation.md from the times in tests/data/measured/. Each
-system ran with three members on loopback, and its leader was killed or paused repeatedly. A
-failover ends when another member logs that it leads. A "library" ran alone, in a small program.
+system ran with three members on loopback, unless a folder beside its times describes its cluster.
+Its leader was killed or paused repeatedly.
+A failover ends when another member logs that it leads. A "library" ran alone, in a small program.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import Any
 import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+import raftfast
 from raftfast.comparisons.measurements.fit import (
     MeasuredComparison,
     compare_measured,
@@ -29,6 +31,7 @@ SYSTEMS: dict[str, tuple[str, str, dict[str, Any]]] = {
     "consul": ("Consul 1.7", "consul-1.19", {}),
     "etcd": ("etcd 3.4", "etcd-3.4", {}),
     "etcd-3.5": ("etcd 3.5", "etcd-3.5", {}),
+    "etcd-regions": ("etcd 3.5, five members in three regions", "etcd-3.5", {}),
     "mongodb": ("MongoDB 8.3", "mongodb", {}),
     "mongodb-writes": ("MongoDB 8.3, 20 writes a second", "mongodb", {"scenario.writes_per_s": 20}),
     "mongodb-2000": ("MongoDB 8.3, timeout 2 s", "mongodb", {"electionTimeoutMillis": 2000}),
@@ -51,6 +54,9 @@ def fit(file: str) -> MeasuredComparison:
     _, preset, changes = SYSTEMS[file]
     times_ms = np.asarray(read_measured(MEASURED / f"{file}.csv"))
     independent = times_ms[::QUEUES] if file == "rabbitmq" else times_ms
+    described = MEASURED / file / "cluster.toml"
+    if described.exists():
+        return compare_measured(independent, raftfast.run(described, 20_000).samples["election_ms"])
     return compare_measured(independent, after_crashes(preset, **changes))
 
 

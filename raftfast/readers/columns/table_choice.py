@@ -6,6 +6,7 @@ import re
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from raftfast._util.arguments import add_argument_hint
 from raftfast._util.command_lines import quoted
@@ -35,6 +36,8 @@ _SUMMARY = re.compile(
     re.IGNORECASE,
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
+_COUNTS = re.compile(r"runs|trials|elections|samples|count", re.IGNORECASE)
+_SUMMARY_ROWS = 3  # with the header row
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
@@ -62,9 +65,9 @@ def _choose_lists(
     candidates = []
     for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
         with suppress(InputError):
-            _, column = _choose([table], _strip_table_name(table, wanted) or wanted)
+            _, column = _choose([table], _strip_name(table.name, wanted) or wanted)
             column = column._replace(
-                is_named=column.is_named or bool(_strip_table_name(table, wanted))
+                is_named=column.is_named or bool(_strip_name(table.name, wanted))
             )
             # A short list such as rpc_ms that is not a table by itself may describe one election.
             is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
@@ -111,10 +114,10 @@ def _separating_keys(table: TextTable) -> str:
     return quoted(",".join(keys)) if keys else ""
 
 
-def _strip_table_name(table: TextTable, wanted: Wanted) -> Wanted | None:
-    """Remove the table's name from --column. Return None if the option does not name the table."""
-    if wanted.column and f"{wanted.column}.".lower().startswith(f"{table.name}.".lower()):
-        return wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
+def _strip_name(name: str, wanted: Wanted) -> Wanted | None:
+    """Remove a table's name from --column. Return None if the option does not name the table."""
+    if wanted.column and f"{wanted.column}.".lower().startswith(f"{name}.".lower()):
+        return wanted._replace(column=wanted.column[len(name) + 1 :] or None)
     return None
 
 
@@ -140,8 +143,11 @@ def _has_only_statistics(table: TextTable) -> bool:
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
     names = [table.name for table in tables]
+    for title, read in (part for table in tables for part in table.parts.items()):
+        if within := _strip_name(title, wanted):
+            return _choose([replace(read(), name=title)], within)
     for table in tables if tables[1:] else ():
-        if within := _strip_table_name(table, wanted):
+        if within := _strip_name(table.name, wanted):
             tables = [table]
             wanted = within
             break
@@ -151,6 +157,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
         _candidates(tables, timed, wanted, is_selected=is_selected), wanted
     )
     if not wanted.column:
+        _check_no_summary(table, timed, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
         table.left_out["table"] += [name for name in names if name != table.name]
@@ -263,6 +270,18 @@ def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
         f"to read it as times, add {wanted.option('column')} {quoted(table.name)}"
     )
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
+
+
+def _check_no_summary(table: TextTable, timed: Sequence[TextTable], wanted: Wanted) -> None:
+    """Raise InputError if a table of settings or summaries was preferred to a longer one."""
+    is_summary = len(table.rows) <= _SUMMARY_ROWS or any(
+        map(_COUNTS.fullmatch, table.rows[0].cells)
+    )
+    longer = [other for other in timed if len(other.rows) > len(table.rows) and not other.is_setup]
+    if is_summary and longer and not (table.file.is_json or wanted.is_latency):
+        choices = listed(other.name for other in (*longer, table))
+        problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
+        raise table.file.fail(problem)
 
 
 def _warn_if_ambiguous(

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import compress
 
 from raftfast.errors import InputError
@@ -25,9 +26,14 @@ from .cells import (
 from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
 _TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
+_FENCE = re.compile(r" {0,3}(?:```[^`]*|~~~.*)")
+_HTML_COMMENT = re.compile(r"^ {0,3}<!--.*?(?:-->|\Z)", re.MULTILINE | re.DOTALL)
+_DELIMITER_CELL = re.compile(r":?-+:?")
+_NUMBER_SIGN = re.compile(r"(?<!\d )#")
 _SEPARATOR = re.compile(r"[,;|\t]")
 _TRIAL_HEADINGS = ("run", "trial")
 _CELL_WORDS_MAX = 3  # A line with longer cells is a sentence.
+_TRIALS_MIN = 3  # A shorter table is rather a summary.
 _TABLES_MAX = 100  # Each table takes a pass over the file.
 
 
@@ -50,7 +56,40 @@ class _Section:
 
 
 def has_markdown_table(file: TextFile) -> bool:
-    return any(_is_header_row(file.lines, at) for at in range(len(file.lines) - 1))
+    if not any("|" in line for line in file.lines):  # This only saves time.
+        return False
+    lines = _plain_lines(file.lines)
+    return any(_is_header_row(lines, at) for at in range(len(lines) - 1))
+
+
+def _plain_lines(written: tuple[str, ...]) -> tuple[str, ...]:
+    """Rewrite the syntax of GitHub's tables that other text tables lack."""
+    lines = _HTML_COMMENT.sub(_without_rows, "\n".join(written)).split("\n")
+    for at, line in enumerate(lines):
+        if "|" not in line or line.lstrip().startswith("#"):
+            continue
+        # `clean_cell` turns these full-width characters back into a bar and a number sign.
+        cells, bar, rest = line.replace("\\|", "\uff5c").rpartition("|")
+        lines[at] = _NUMBER_SIGN.sub("\uff03", cells) + bar + rest
+        if not line.lstrip().startswith("|"):  # Otherwise, a comment may follow the last bar.
+            lines[at] = _NUMBER_SIGN.sub("\uff03", lines[at])
+        is_second_row = at > 0 and "|" in lines[at - 1] and (at == 1 or "|" not in lines[at - 2])
+        if is_second_row and _is_delimiter_row(line, lines[at - 1]):
+            lines[at] = "|---|"
+    return tuple(lines)
+
+
+def _without_rows(comment: re.Match[str]) -> str:
+    """Replace the rows in a comment with rules. Its other text may still name a unit."""
+    if not comment[0].endswith("-->"):
+        return comment[0]
+    return "\n".join("---" if "|" in line else line for line in comment[0].split("\n"))
+
+
+def _is_delimiter_row(line: str, header_row: str) -> bool:
+    cells = _cells(line)
+    has_headings = not any(map(is_number, _cells(header_row)))
+    return has_headings and all(map(_DELIMITER_CELL.fullmatch, cells))
 
 
 def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
@@ -61,6 +100,7 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     """
     file.check_lines()
     file.check_cells(sum(line.count("|") for line in file.lines))
+    file = replace(file, lines=_plain_lines(file.lines))
     sections = _sections(file.lines)
     by_headings: dict[tuple[str, ...], list[_Section]] = {}
     for section in sections:
@@ -74,6 +114,9 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     shared_text = all_text - _lines_in(section.text for section in compress(sections, counts))
     tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
     titles = [own[0].title for own in by_headings.values()]
+    for table, own in zip(tables, by_headings.values(), strict=True):
+        table.parts = _parts(file, own, shared_text, spaces)
+    _share_failures(file, tables, list(by_headings.values()))
     # A few numbers beside a longer table are only remarks.
     plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
     if plain_rows > max(1, sum(counts)):
@@ -89,6 +132,35 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
         table.name = title if title and titles.count(title) == 1 else f"table {number}"
     _add_settings_as_titles(tables)
     return tables
+
+
+def _parts(
+    file: TextFile, pooled: list[_Section], shared_text: set[int], spaces: bool
+) -> dict[str, Callable[[], TextTable]]:
+    by_title: dict[str, list[_Section]] = {}
+    for section in pooled:
+        if section.title and section.title.lower() not in section.headings:
+            by_title.setdefault(section.title, []).append(section)
+    return {
+        title: partial(_table, file, own, shared_text, spaces)
+        for title, own in by_title.items()
+        if len(own) < len(pooled)
+    }
+
+
+def _share_failures(file: TextFile, tables: list[TextTable], pools: list[list[_Section]]) -> None:
+    """Let each table know the summaries and the lists of failed runs in the other tables."""
+    for table, pool in zip(tables, pools, strict=True) if tables[1:] else ():
+        rows = [_cells(file.lines[at]) for section in pool for at in section.rows[2:]]
+        has_only_failures = all(any(map(NEVER.fullmatch, row[1:])) for row in rows)
+        if not has_only_failures and sum(map(_is_trial, rows)) >= _TRIALS_MIN:
+            continue  # The failures among these runs are their own.
+        texts = [" ".join(row) for row in rows]
+        labelled = [", ".join(map("{} {}".format, pool[0].headings, row)) for row in rows]
+        for other in tables:
+            if other is not table:
+                other.fields += texts + labelled
+                other.strays += texts if has_only_failures else []
 
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
@@ -112,9 +184,11 @@ def _sections(lines: tuple[str, ...]) -> list[_Section]:
     sections = [_Section(text=preamble, outer={0: preamble})]
     headings: tuple[str, ...] = ()
     width = 0  # The number of cells in the last row.
+    is_code = False
     for at, line in enumerate(lines):
         is_header_row = _is_header_row(lines, at)
-        title = _TITLE.match(line)
+        is_code ^= bool(_FENCE.fullmatch(line))
+        title = None if is_code else _TITLE.match(line)
         if title:
             sections.append(_next_section(sections[-1], clean_cell(title[2]), level=len(title[1])))
         elif is_header_row and sections[-1].rows:

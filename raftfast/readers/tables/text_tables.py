@@ -6,7 +6,7 @@ import csv
 import re
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 
@@ -81,7 +81,7 @@ class TextTable:
         comments: The comments above the table.
         notes: Remarks for the `Reading` of the file.
         left_out: The labels of unused parts, for the `Reading` of the file.
-        fields: The other fields of a JSON document, each as "key: value".
+        fields: The other fields of a JSON document, each as "key: value", and other summaries.
         strays: The rows that were left out, although they are not summaries.
         ambiguities: The warnings to issue if the table is used.
         is_hidden: Whether the table is a hidden sheet.
@@ -89,6 +89,7 @@ class TextTable:
         document: The JSON document that contains the table.
         unselected: The rows of other groups, which still show how the file writes its numbers.
         outer: The fields of the records around each row, if the table joins several JSON lists.
+        parts: For each title in a pooled Markdown table, a function that reads only its rows.
     """
 
     file: TextFile
@@ -107,6 +108,7 @@ class TextTable:
     outer: list[dict[str, str]] = field(default_factory=list)
     unselected: list[Row] = field(default_factory=list)
     sections: dict[int, str] = field(default_factory=dict)
+    parts: dict[str, Callable[[], TextTable]] = field(default_factory=dict)
 
     @property
     def width(self) -> int:

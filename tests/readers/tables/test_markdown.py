@@ -1,11 +1,17 @@
 """Each table of a Markdown report is a table of its own, whatever stands around it."""
 
+import random
+from itertools import pairwise
+
 import pytest
+from markdown_it import MarkdownIt
 
 from raftfast import InputError, Notice, Scenario
 from raftfast._util.error_messages import Origin
 from raftfast.readers.columns.headings import ELECTIONS, Wanted
 from raftfast.readers.elections import read_elections
+from raftfast.readers.recognition import tables_in
+from tests.support.examples import SEED
 
 TIMES_MS = [182, 151, 207, 166, 143, 298]
 ROWS = [f"| {run} | {time_ms} |" for run, time_ms in enumerate(TIMES_MS, 1)]
@@ -157,3 +163,86 @@ def test_a_table_that_resembles_a_list_of_servers_can_still_be_chosen(tmp_path):
     assert read(tmp_path, matrix, FAILOVERS) == TIMES_MS
     scenario = Scenario.of(None, nodes=2, matrix_rtt_ms=str(tmp_path / "report.md"))
     assert scenario.network.matrix[0][1] == 150
+
+
+CELLS = ["n2", "a \\| b", "#3", "issue # 4", "x-y", "eu-1", "`a \\| b`"]
+
+
+def random_table(rng):
+    width = rng.randint(2, 4)
+    column = rng.randrange(width)
+    has_bars = rng.random() < 0.7
+    names = ["#", "old \\| new", "leader", "note"] if has_bars else ["a", "b \\| c", "d", "e"]
+    rows = [[*names[:column], "election_ms", *names[column + 1 : width]]]
+    rows.append([rng.choice([":-:", "-", "---", "--:", ":-"]) for _ in range(width)])
+    for _ in range(rng.randint(3, 8)):
+        row = [rng.choice(CELLS[:2] if i == 0 else CELLS) for i in range(width)]
+        row[column] = str(rng.randint(150, 300))
+        rows.append(row)
+    if not has_bars:
+        rows[1][0] = "---"  # A single hyphen would begin a list.
+    edge = "|" if has_bars else ""
+    lines = [f"{edge} {' | '.join(row)} {edge}".strip() for row in rows]
+    return "\n".join([*lines, rng.choice(["", "<!-- | 1 | 9000 | -->", "<!--\n| 9000 |\n-->"])])
+
+
+def rendered_rows(text):
+    rows = []
+    tokens = MarkdownIt("commonmark").enable("table").parse(text)
+    for before, token in pairwise(tokens):
+        if token.type == "tr_open":
+            rows.append([])
+        elif before.type in ("th_open", "td_open"):
+            rows[-1].append(token.content.strip("`"))
+    return rows
+
+
+def test_cells_are_those_that_github_renders(tmp_path):
+    rng = random.Random(SEED)
+    path = tmp_path / "report.md"
+    for _ in range(200):
+        text = random_table(rng)
+        path.write_text(text, "utf-8")
+        (table,) = tables_in(str(path), Origin(None), tmp_path, spaces=False)
+        assert [row.cells for row in table.rows] == rendered_rows(text), text
+
+
+def test_a_comment_in_a_code_block_is_no_title(tmp_path):
+    other = "| trial | election_ms |\n|---|---|\n| 1 | 900 |\n| 2 | 950 |"
+    code = "```sh\n# start the cluster\nmake run\n```"
+    assert read(tmp_path, "## Fast", code, FAILOVERS, "## Slow", other, column="Fast") == TIMES_MS
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize(
+    "failures",
+    [
+        "| run | error |\n|---|---|\n| 7 | no leader |\n| 8 | timeout |",
+        "| metric | value |\n|---|---|\n| runs | 8 |\n| failed | 2 |",
+        "| runs | failed |\n|---|---|\n| 8 | 2 |",
+    ],
+)
+def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
+    parts = ["## Other", failures, "## Runs", FAILOVERS]
+    with pytest.raises(InputError, match="failed election"):
+        read(tmp_path, *(parts if is_first else parts[2:] + parts[:2]))
+
+
+@pytest.mark.parametrize(
+    "short",
+    [
+        "| nodes | election (ms) | heartbeat (ms) |\n|---|---|---|\n| 5 | 150 | 50 |",
+        "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 3,
+    ],
+)
+def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
+    parts = "## Setup", short, "## Runs", FAILOVERS.replace("failover_ms", "duration (ms)")
+    with pytest.raises(InputError, match="choose one with --column: Runs, Setup"):
+        read(tmp_path, *parts)
+    assert read(tmp_path, *parts, column="Runs") == TIMES_MS
+
+
+def test_a_title_selects_one_of_the_pooled_tables(tmp_path):
+    parts = "## Fast", FAILOVERS, "## Slow", FAILOVERS.replace("| 182 |", "| 982 |")
+    assert read(tmp_path, *parts, column="Fast") == TIMES_MS
+    assert read(tmp_path, *parts, column="slow.failover_ms") == [982, *TIMES_MS[1:]]

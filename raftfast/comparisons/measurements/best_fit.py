@@ -14,7 +14,6 @@ from raftfast._util.toml import inline
 from raftfast._util.type_aliases import Progress
 from raftfast.comparisons.elections import Elections, elections
 from raftfast.comparisons.result import Compared, PairwiseResult, Side
-from raftfast.comparisons.verdicts import SIGNIFICANT
 from raftfast.errors import InputError, Notice
 from raftfast.readers.method import Method
 from raftfast.readers.times.election_times import ElectionTimes
@@ -163,7 +162,7 @@ class Fitter:
         _, result, best = fit.fits[0]
         median = best.median
         has_medians = median.measured is not None and median.simulated is not None
-        if best.p >= SIGNIFICANT or not has_medians or result.scenario.stop.on == "duration":
+        if best.is_alike or not has_medians or result.scenario.stop.on == "duration":
             return fit
         if fit.column == "committed_ms" and _is_delayed_by_polling(best, method.write_ms):
             return replace(fit, write_ms=method.write_ms)

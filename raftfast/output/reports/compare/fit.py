@@ -235,6 +235,17 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             f"{late:.3g} % of the measured times are beyond stop.limit_ms, {limit_ms:g} ms: raise "
             "it first"
         )
+    elif is_alike and not fit.is_alike:
+        counts = zip(fit._outside_range, ("longer", "shorter"), strict=True)
+        outside = [
+            f"{count:,} of {fit.measured:,} {'is' if count == 1 else 'are'} far {way}"
+            for count, way in counts
+            if count
+        ]
+        yield (
+            f"the measured times differ from the simulation: {joined(outside)} than all "
+            f"{fit.simulated:,} simulated times"
+        )
     elif is_alike:
         text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
         if fit.measured_without_leader:

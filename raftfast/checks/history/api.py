@@ -21,6 +21,7 @@ from raftfast.checks.baselines.baseline import ReadTimes
 from raftfast.checks.checklist import Checklist
 from raftfast.comparisons.elections import Elections
 from raftfast.comparisons.measurements.benchmark_origins import origin_notes
+from raftfast.comparisons.measurements.benchmark_outliers import without_outliers
 from raftfast.comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
 from raftfast.comparisons.measurements.election_files import joined_elections, read_files
 from raftfast.comparisons.measurements.moved_tests import with_latest_paths
@@ -163,7 +164,9 @@ def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterat
     """Yield notes on noise, on trends that cover fewer versions, and on leaderless elections."""
     if len(versions) > 1:
         all_elections = [
-            elections for version in versions for elections in version.measured.values()
+            elections
+            for version in versions
+            for elections in without_outliers(version.measured, version.name).values()
         ]
         yield from noise_notes([all_elections])
     yield from origin_notes({version.name: version.measured.values() for version in versions})

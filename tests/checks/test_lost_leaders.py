@@ -210,7 +210,7 @@ def test_a_changed_long_value_shows_its_difference(template):
         raftfast.check("paper", trials=2, formula=after, against="b.json")
 
 
-@pytest.mark.parametrize(("nodes", "expected"), [(99, [8, 40]), (101, [8])])
+@pytest.mark.parametrize(("nodes", "expected"), [(99, [8, 40]), (101, [1, 8])])
 def test_a_huge_cluster_gets_few_further_elections(nodes, expected, monkeypatch):
     counts = []
 

@@ -6,8 +6,9 @@ observations therefore have the same faults and elections, and differ only in th
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -15,12 +16,14 @@ from raftfast import engine
 from raftfast._util.array_types import Floats, Ints
 from raftfast._util.limits import ns
 from raftfast.core import constants as c
+from raftfast.core.config import EngineConfig
 from raftfast.errors import RaftfastError
 from raftfast.runs.engine_config import engine_config
+from raftfast.runs.replayed_calls import depends_on_order
 from raftfast.runs.worker import Worker
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import median_ms
-from .stalls import steady
+from .stalls import MONTH_MS, steady
 
 SHORTEST_HEARTBEATS = 12
 """The number of heartbeats that are always simulated before and after each fault."""
@@ -30,7 +33,11 @@ _SHORT_STALLS = 6  # With fewer, a high percentile of the gaps could ignore them
 _SAMPLES = 1024
 """These heartbeats show the range of timeouts that vary by themselves, even with a polled timer."""
 _NEARBY_HEARTBEATS = 96, 101  # These quiet times should lead to the same election.
+_MONTHLY_FAULTS = [c.FAULT_CRASH, c.FAULT_CRASH, c.FAULT_PAUSE] * 16
 _NOISE = ("network.loss", "network.duplicate", "node.process_ms", "node.drift_ppm")
+
+Memory = Literal["own", "shared"]
+"""Whether each server has its own state, or all servers and trials share one."""
 
 
 def without_noise(scenario: Scenario) -> Scenario:
@@ -68,19 +75,54 @@ class Observation(NamedTuple):
 class Probe:
     """Runs a cluster from `without_noise`. An observation is None if its leader did not last."""
 
-    def __init__(self, cluster: Scenario) -> None:
-        self._config = config = engine_config(cluster)
+    def __init__(self, cluster: Scenario, config: EngineConfig | None = None) -> None:
+        self._cluster = cluster
+        self._config = config = config or engine_config(cluster)
         self._worker = Worker(config, engine.name())
         self.heartbeat_ns = config.heartbeat_ns
         self._timeout_ns = max(ns(cluster.timeouts.scaled_ms[1]), 2 * self.heartbeat_ns)
         self._faults_ns = 0  # the time that the faults take, once they have been simulated
 
-    def finds_memory(self) -> bool:
-        """Return whether the cluster keeps a leader, and its strategy remembers earlier calls."""
+    @cached_property
+    def memory(self) -> Memory | None:
+        """Where the strategy keeps what it remembers of earlier calls, if it remembers any."""
         if self._observe(SHORTEST_HEARTBEATS) is None:
-            return False  # The long run will show what is wrong.
+            return None  # The leader does not last, and the long run will show why.
         strategy = self._worker.ensemble.strategy
-        return any(map(strategy.remembers_calls, range(self._config.nodes)))
+        if any(map(strategy.remembers_calls, range(self._config.nodes))):
+            return "own"
+
+        def simulate(config: EngineConfig) -> None:
+            Probe(self._cluster, config)._observe(SHORTEST_HEARTBEATS, ns(MONTH_MS))
+
+        return "shared" if depends_on_order(self._config, simulate) else None
+
+    def crashes(self, heartbeats: int, jumps: bool) -> Floats | None:
+        """Return the detection and failover times of a short long run with the given rest."""
+        count = len(_MONTHLY_FAULTS)
+        rng = np.random.default_rng(1)
+        rows = np.zeros((count, c.EPISODE_SIZE), dtype=np.int64)
+        rows[:, c.EPISODE_KIND] = _MONTHLY_FAULTS
+        rows[:, c.EPISODE_AT] = np.arange(count) * ns(MONTH_MS)
+        rows[:, c.EPISODE_LENGTH] = rng.random(count) * 2 * self._timeout_ns
+        rows[:, c.EPISODE_QUIET] = self._quiet_ns(heartbeats) + rng.random(count) * self._timeout_ns
+        if self._play(rows, jumps=jumps, fixes_timeouts=False) is None:
+            return None
+        crashes = rows[rows[:, c.EPISODE_KIND] == c.FAULT_CRASH]
+        return np.array(crashes[:, [c.EPISODE_DETECT, c.EPISODE_FAILOVER]], float)
+
+    def remembers_harmless_stalls(self, heartbeats: int, jump_ns: int) -> bool:
+        """Return whether stalls without an election change the timeouts after a jump and a rest."""
+        spare_ns = ns(self._cluster.timeouts.scaled_ms[0]) - self.heartbeat_ns
+        lengths_ns = np.linspace(0.3, 0.9, _SHORT_STALLS) * max(spare_ns, 0)
+        timeouts = []
+        for factor in (0, 1):
+            rows = self._rows([*factor * lengths_ns, 0], heartbeats)
+            rows[-1, c.EPISODE_AT] = rows[:, [c.EPISODE_QUIET, c.EPISODE_LENGTH]].sum() + jump_ns
+            if self._play(rows) is None or rows[:, c.EPISODE_CHANGES].any():
+                return False
+            timeouts.append(self._timeouts())
+        return not np.allclose(timeouts[0], timeouts[1], rtol=_TOLERANCE)
 
     def steady_state(self, heartbeats: int, jump_ns: int = 0) -> Observation | None:
         return self._observe(heartbeats, jump_ns, _SAMPLES)
@@ -115,24 +157,28 @@ class Probe:
         first, second = map(self._observe, _NEARBY_HEARTBEATS)
         return first is not None and second is not None and _have_same_election(first, second)
 
-    def _observe(self, heartbeats: int, jump_ns: int = 0, samples: int = 1) -> Observation | None:
+    def _play(self, planned: Ints, *, jumps: bool = True, fixes_timeouts: bool = True) -> Any:
+        """Add their results to some episodes, and return the driver unless the cluster fails."""
         try:
             while True:
-                observation = self._try_to_observe(heartbeats, jump_ns, samples)
-                if self._worker.ensemble.status == c.STATUS_RUNNING:
-                    return observation
+                self._worker.build()
+                ensemble = self._worker.ensemble
+                driver = engine.load().LongRun(ensemble, self._timeout_ns, 0, jumps, False)
+                if fixes_timeouts:
+                    driver.fix_random_timeouts()
+                rows = planned.copy()
+                played = driver.run(1, 0, rows.reshape(-1).data, len(rows))
+                if ensemble.status == c.STATUS_RUNNING:
+                    planned[:] = rows
+                    return driver if played == len(rows) else None
                 self._worker.grow(0)
         except RaftfastError:  # A jump, for example, can make a timeout invalid.
             return None
 
-    def _try_to_observe(self, heartbeats: int, jump_ns: int, samples: int) -> Observation | None:
-        self._worker.build()
-        ensemble = self._worker.ensemble
-        driver = engine.load().LongRun(ensemble, self._timeout_ns, 0, True, False)
-        driver.fix_random_timeouts()
+    def _observe(self, heartbeats: int, jump_ns: int = 0, samples: int = 1) -> Observation | None:
         rows = self._episodes(heartbeats, jump_ns)
-        played = driver.run(1, 0, rows.reshape(-1).data, len(rows))
-        if played < len(rows) or rows[-1, c.EPISODE_QUIET_CHANGES]:
+        driver = self._play(rows)
+        if driver is None or rows[-1, c.EPISODE_QUIET_CHANGES]:
             return None
         self._faults_ns = int(rows[:-1, [c.EPISODE_QUIET, c.EPISODE_DURATION]].sum())
 
@@ -141,6 +187,8 @@ class Probe:
             timeouts.append(self._timeouts())
             driver.advance(driver.now + self.heartbeat_ns)
         driver.crash(int(rows[-1, c.EPISODE_LEADER]))
+        if self._worker.ensemble.status != c.STATUS_RUNNING:
+            return None
         election = [rows[-1, c.EPISODE_FAILOVER], *self._timeouts()]
         return Observation(np.array(timeouts, float), np.array(election, float))
 
@@ -150,19 +198,25 @@ class Probe:
     def _episodes(self, heartbeats: int, jump_ns: int) -> Ints:
         """Return a crash, a long stall and some short stalls, and an empty stall at the end."""
         short_stalls_ns = np.linspace(self.heartbeat_ns, self._timeout_ns / 3, _SHORT_STALLS)
-        lengths_ns = [0, 2 * self._timeout_ns, *short_stalls_ns, 0]
+        rows = self._rows([0, 2 * self._timeout_ns, *short_stalls_ns, 0], heartbeats)
+        rows[0, c.EPISODE_KIND] = c.FAULT_CRASH
+        if jump_ns:
+            rows[-1, c.EPISODE_AT] = self._faults_ns + jump_ns + rows[-1, c.EPISODE_QUIET]
+        return rows
+
+    def _rows(self, lengths_ns: Sequence[float], heartbeats: int) -> Ints:
+        """Return stalls in quick succession, of which only the last follows a quiet time."""
         rows = np.zeros((len(lengths_ns), c.EPISODE_SIZE), dtype=np.int64)
         rows[:, c.EPISODE_KIND] = c.FAULT_PAUSE
-        rows[0, c.EPISODE_KIND] = c.FAULT_CRASH
         rows[:, c.EPISODE_LENGTH] = lengths_ns
         rows[:, c.EPISODE_QUIET] = SHORTEST_HEARTBEATS * self.heartbeat_ns
-        quiet_ns = heartbeats * self.heartbeat_ns
-        if self._config.timers.free_running:  # Such timers call the strategy only when they expire.
-            quiet_ns += 2 * self._timeout_ns
-        rows[-1, c.EPISODE_QUIET] = quiet_ns
-        if jump_ns:
-            rows[-1, c.EPISODE_AT] = self._faults_ns + jump_ns + quiet_ns
+        rows[-1, c.EPISODE_QUIET] = self._quiet_ns(heartbeats)
         return rows
+
+    def _quiet_ns(self, heartbeats: int) -> int:
+        if self._config.timers.free_running:  # Such timers call the strategy only when they expire.
+            return heartbeats * self.heartbeat_ns + 2 * self._timeout_ns
+        return heartbeats * self.heartbeat_ns
 
 
 def _have_same_election(first: Observation, second: Observation) -> bool:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast.sweeps.earlier.corrections import Reader, reading_as, rows_of
+from raftfast.sweeps.earlier.corrections import Reader, corrections_of, reading_as
 from raftfast.sweeps.storage import opening
 from raftfast.version import VERSION
 
@@ -146,7 +146,7 @@ MISREAD = {
 }
 
 
-@pytest.mark.parametrize("row", rows_of(Reader), ids=lambda row: row.notice)
+@pytest.mark.parametrize("row", corrections_of(Reader), ids=lambda row: row.notice)
 def test_an_unchanged_file_is_never_blamed_for_a_correction(row, monkeypatch):
     version, text, keys = MISREAD[row.notice]
     Path("fio.txt").write_text(text)

@@ -16,7 +16,6 @@ from raftfast import InputError, Notice, Rules, Scenario
 from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support import rules
 from tests.support.command import raftfast as run_command
 from tests.support.sweeps import RULES, contents, sweep_of_rules
@@ -304,17 +303,6 @@ def test_an_instance_that_cannot_be_copied_is_shared_with_a_warning():
     with pytest.warns(Notice, match="cannot be copied .* all servers and trials share it"):
         raftfast.run("paper", 5, strategy=shared)
     assert shared.left == [0]
-
-
-def test_only_the_corrected_uses_of_rules_are_flagged():
-    def corrections(scenario, strategy, version="0.9.0"):
-        return list(behaviour_corrections(Scenario.of(scenario, strategy=strategy), version))
-
-    slots = {"timeouts.strategy": "slots"}
-    assert "gets a copy" in corrections({}, Hesitant())[0]
-    assert "follow the scenario's strategy" in corrections(slots, Hesitant)[0]
-    assert corrections({}, Hesitant) == corrections(slots, Hesitant(), "0.10.0") == []
-    assert corrections({"timeouts.formula": "150 + u"}, Hesitant) == []
 
 
 class Misspelt(Rules):

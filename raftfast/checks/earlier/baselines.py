@@ -22,7 +22,7 @@ from raftfast.scenarios.strategies.named_strategies import without_hash
 from raftfast.scenarios.strategies.strategy_code import Code
 from raftfast.scenarios.variations.shared_faults import fault_of, with_time_unit
 from raftfast.statistics.earlier.format_2 import to_format_3
-from raftfast.sweeps.earlier.corrections import Reader, corrected_reader, rows_of
+from raftfast.sweeps.earlier.corrections import Reader, corrected_reader, corrections_of
 
 
 def histograms_from_format_1(encoded: str) -> str:
@@ -76,5 +76,5 @@ def has_other_text(code: Code, stored: str, version: str) -> bool:
 
 def reader_since(scenario: Scenario, version: str) -> Reader | None:
     """Return a correction because of which the scenario's files are now read differently."""
-    rows = [row for row in rows_of(Reader, version) if row.concerns(scenario)]
+    rows = [row for row in corrections_of(Reader, version) if row.concerns(scenario)]
     return corrected_reader(rows, partial(Scenario.described, scenario.description))

@@ -12,7 +12,7 @@ from raftfast.scenarios.preset import load, names
 from raftfast.scenarios.values.user_values import Layer
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.store import Store
-from .corrections import Preset, Trials, behaviour_corrections, rows_of
+from .corrections import Preset, Trials, behaviour_corrections, corrections_of
 
 _TABLES = ("cluster", "protocol", "scenario", "stop")
 _EXAMINED = 500
@@ -20,7 +20,7 @@ _EXAMINED = 500
 
 def corrections_since(spec: Spec, version: str) -> list[str]:
     """Return the names of the corrections since `version` that can change a point."""
-    if not rows_of(Trials, version):
+    if not corrections_of(Trials, version):
         return []
     # Building a scenario is slow, so a large sweep is examined only at points that differ.
     examples = {*range(min(spec.size, _EXAMINED)), *spec.strategy_points()}
@@ -43,7 +43,7 @@ def corrected_points(spec: Spec, store: Store, points: Iterable[int]) -> list[in
 
 def correction_test(spec: Spec, store: Store) -> Callable[[int], bool]:
     """Return a function that says whether such a correction concerns one point."""
-    rows = rows_of(Trials, store.meta.trials_version())
+    rows = corrections_of(Trials, store.meta.trials_version())
 
     def is_corrected(point: int) -> bool:
         if not rows:
@@ -79,5 +79,7 @@ def _flaws_at_points(spec: Spec, name: str, layer: Layer) -> list[str]:
         with suppress(InputError):  # An invalid point has no results.
             scenario = spec.scenario(point)
             if scenario._real_system.preset == name:
-                flaws += [row.notice for row in rows_of(Preset) if row.concerns(scenario, today)]
+                flaws += [
+                    row.notice for row in corrections_of(Preset) if row.concerns(scenario, today)
+                ]
     return list(dict.fromkeys(flaws))

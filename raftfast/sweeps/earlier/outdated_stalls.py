@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from raftfast.scenarios.earlier.versions import is_before
 from raftfast.sweeps.storage.point_table import PointTable
 from raftfast.sweeps.storage.store import Store
-from .corrections import STALL_MARKS, STALLS_WITH_FAULT, StallMetrics, rows_of
+from .corrections import STALL_MARKS, STALLS_WITH_FAULT, StallMetrics, corrections_of
 from .stall_conditions import StalledSweep
 
 
@@ -40,7 +40,7 @@ def stays_precise(store: Store) -> bool:
 
 
 def _outdated_points(store: Store, table: PointTable) -> Iterator[int]:
-    corrections = [row for row in rows_of(StallMetrics) if row is not STALLS_WITH_FAULT]
+    corrections = [row for row in corrections_of(StallMetrics) if row is not STALLS_WITH_FAULT]
     return _concerned(store, table, corrections)
 
 

@@ -14,7 +14,7 @@ from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.specs.time_unit import with_common_unit
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import advise_new_file
-from .corrections import Reader, corrected_reader, reading_as, rows_of
+from .corrections import Reader, corrected_reader, corrections_of, reading_as
 from .key_rules import has_site_loss_with_places
 from .preset_conditions import is_configured_alike
 
@@ -73,7 +73,7 @@ def differs_only_in_layers(first: Spec, second: Spec) -> bool:
 
 
 def readers_since(store: Store) -> list[Reader]:
-    return rows_of(Reader, store.meta.definition()["version"])
+    return corrections_of(Reader, store.meta.definition()["version"])
 
 
 def _only_reader_differs(store: Store, spec: Spec) -> Reader | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from raftfast.errors import InputError, Notice
@@ -13,6 +13,7 @@ from raftfast.sweeps.specs.key_changes import differences
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.store import Store
 from .corrected_points import corrections_since
+from .corrections import OLD_TRIALS
 from .resuming import differs_only_in_layers, is_simulated_alike, readers_since
 
 
@@ -35,18 +36,23 @@ def check_reading(stores: Sequence[Store]) -> None:
         raise InputError(f"{problem}; {cause}, {remedy}", source=earlier.path)
 
 
-def warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
+def warn_of_corrections(
+    spec: Spec, sources: Sequence[Store], replay_differs: Callable[[Store], bool]
+) -> None:
     """Warn if some files were written before a correction that affects them, and some after."""
-    paths = {source.meta.definition()["version"]: source.path for source in sources}
-    if len(paths) == 1:
+    stores = {source.meta.definition()["version"]: source for source in sources}
+    if len(stores) == 1:
         return
-    corrections = {version: corrections_since(spec, version) for version in paths}
+    corrections = {version: corrections_since(spec, version) for version in stores}
     fewest = min(corrections.values(), key=len)
     for version, names in corrections.items():
-        if missed := [name for name in names if name not in fewest]:
+        missed = [name for name in names if name not in fewest]
+        if missed == [OLD_TRIALS.notice] and not replay_differs(stores[version]):
+            continue
+        if missed:
             problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
             remedy = "its points may not be comparable with the others, so run that shard again"
-            warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
+            warnings.warn(f"{stores[version].path}: {problem}; {remedy}", Notice, stacklevel=4)
 
 
 def are_equivalent(first: Spec, second: Spec) -> bool:

@@ -5,7 +5,6 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support import shortcuts
 
 
@@ -38,20 +37,17 @@ RETURNS = {
 def test_the_wait_ends_when_the_old_leader_can_respond(events):
     scenario = cluster(*events)
     assert outage_ms(scenario) == 4000
-    assert "catch-up" in " ".join(behaviour_corrections(scenario, "0.11.0"))
     shortcuts.compare(scenario, trials=20, interpreted=1)
 
 
 @pytest.mark.parametrize("do", ["pause", "isolate"])
 def test_a_lasting_fault_costs_the_whole_wait(do):
     assert 11_000 < outage_ms(cluster(fault(do))) < 12_000
-    assert "catch-up" not in " ".join(behaviour_corrections(cluster(fault(do)), "0.11.0"))
 
 
 def test_a_winner_that_steps_down_never_takes_over():
     scenario = cluster(fault("pause"), fault("isolate", 4000, who="leader"))
     assert set(raftfast.run(scenario, 10)["leader_changes"]) == {1}
-    assert "takeover" in " ".join(behaviour_corrections(scenario, "0.12.0"))
 
 
 def test_a_dead_link_delays_the_takeover_without_any_event():

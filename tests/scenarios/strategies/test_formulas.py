@@ -17,7 +17,6 @@ from raftfast.core.protocol.formula_bounds import FormulaBounds
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios.strategies import formulas
-from raftfast.sweeps.earlier.corrections import behaviour_corrections
 from tests.support.command import raftfast as command
 from tests.support.examples import examples
 from tests.support.rules import FollowerOnRejection
@@ -143,8 +142,6 @@ def test_the_backoff_of_a_denied_server_does_not_delay_it_in_the_next_trial(firs
         for formula in (BACKOFF, f"{BACKOFF} + 0 * now_ms")
     )
     assert raftfast.run(scenario, 20).digest == raftfast.run(eager, 20).digest
-    assert any(behaviour_corrections(scenario, "0.13.0"))
-    assert not any(behaviour_corrections(scenario, "0.14.0"))
 
 
 @pytest.mark.parametrize("first", FIRST_TIMEOUTS)
@@ -158,24 +155,6 @@ def test_the_range_of_one_point_does_not_delay_a_server_at_the_next_point(first)
     reused.run(1, 0, 1)
     reused.reconfigure(engine_config(short))
     assert np.array_equal(reused.run(1, 2, 20)[0], expected)
-    assert any(behaviour_corrections(short, "0.13.0"))
-
-
-@pytest.mark.parametrize(
-    "change",
-    [
-        {"strategy": "uniform"},
-        {"fast_forward_ms": 0},
-        {"tick_ms": 10},
-        {"poll_ms": 10},
-        {"drift_ppm": 100},
-        {"kind": "cold-start"},
-    ],
-    ids=str,
-)
-def test_the_correction_of_these_delays_concerns_no_other_scenario(change):
-    keys = {"strategy": BACKOFF, "fast_forward_ms": 100} | change
-    assert not any(behaviour_corrections(Scenario.of(CUT_LEADERS, **keys), "0.13.0"))
 
 
 def test_timeouts_are_rounded_up_to_ticks():

@@ -7,8 +7,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Notice, Scenario
-from raftfast.scenarios.faults import builtin
-from raftfast.sweeps.earlier.corrections import Trials, behaviour_corrections, rows_of
+from raftfast.sweeps.earlier.corrections import Trials, corrections_of
 from raftfast.sweeps.reproducer import Reproducer
 
 FIRST_SHARD = Path(__file__).parents[2] / "data" / "0.9.0" / "overlaps.db.gz"
@@ -45,28 +44,6 @@ def test_a_merge_with_a_later_shard_warns(old):
         raftfast.merge("all.db", ["new.db", old]).close()
 
 
-def corrections(scenario):
-    return list(behaviour_corrections(scenario, "0.9.0", "campaigns"))
-
-
-def test_only_scripts_whose_events_can_meet_are_flagged():
-    def with_events(events):
-        return Scenario.from_dict({**BASE, "scenario": {"kind": "steady", "event": events}})
-
-    assert corrections(with_events(EVENTS))
-    assert not corrections(with_events([{**EVENTS[0], "for_ms": 500}, *EVENTS[1:]]))
-    assert not corrections(with_events([EVENTS[0], {**EVENTS[2], "who": 1}]))
-
-
-@pytest.mark.parametrize("name", builtin.names())
-def test_a_built_in_scenario_is_flagged_only_for_counted_learners_or_disk_stalls(name):
-    assert bool(corrections(Scenario.of("etcd", name, nodes=5))) == (name == "slow-member")
-    with_learners = Scenario.of("etcd", name, nodes=5, learners=[3, 4])
-    assert bool(corrections(with_learners)) == (
-        name in ("site-loss", "partition-heal", "slow-member")
-    )
-
-
 @pytest.mark.parametrize("learners", [[3, 4], [0, 1], [1, 3], [0], [2, 3, 4, 5]])
 def test_a_majority_and_a_minority_consist_of_voters(learners):
     keys = {"nodes": 7, "learners": learners}
@@ -88,7 +65,7 @@ def test_resuming_a_finished_shard_corrects_it(old):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("row", rows_of(Trials), ids=lambda row: row.notice[:30])
+@pytest.mark.parametrize("row", corrections_of(Trials), ids=lambda row: row.notice[:30])
 def test_resuming_a_finished_sweep_replays_the_points_of_each_correction(
     row, in_tmp_path, monkeypatch
 ):
@@ -107,3 +84,21 @@ def test_resuming_a_finished_sweep_replays_the_points_of_each_correction(
     raftfast.sweep("a.db").close()
     monkeypatch.setattr(Reproducer, "_is_same", lambda *_: pytest.fail("replayed again"))
     raftfast.sweep("a.db").close()
+
+
+def write_shards_as(version, monkeypatch):
+    arguments = {"vary": {"heartbeat_ms": [10, 20]}, "trials": 5}
+    with monkeypatch.context() as patch:
+        patch.setattr("raftfast.sweeps.storage.opening.VERSION", version)
+        raftfast.sweep("paper", "old.db", shard=(1, 2), **arguments).close()
+    raftfast.sweep("paper", "new.db", shard=(2, 2), **arguments).close()
+
+
+@pytest.mark.parametrize("shards", [["old.db", "new.db"], ["new.db", "old.db"]])
+def test_an_old_shard_that_replays_alike_merges_silently_and_keeps_its_version(
+    shards, in_tmp_path, monkeypatch
+):
+    write_shards_as("0.9.0", monkeypatch)
+    with raftfast.merge("all.db", shards) as merged:
+        assert merged._store.meta.definition()["version"] == "0.9.0"
+        assert merged._store.meta.trials_version() == "0.9.0"

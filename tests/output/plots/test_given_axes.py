@@ -19,7 +19,7 @@ from mpl_toolkits.axes_grid1.inset_locator import inset_axes
 import raftfast
 from raftfast import Failovers, InputError, Notice
 from raftfast.comparisons.failovers import Failover
-from raftfast.output.plots import style
+from raftfast.output.plots import given_axes, style
 from raftfast.readers.method import Method
 from tests.support.benchmark_files import autosave, go, write_run
 from tests.support.command import raftfast as command
@@ -456,3 +456,15 @@ def test_a_plot_works_in_the_axes_of_mpl_toolkits(kind):
         plot(kind, ax=axes)
         assert axes.has_data()
     figure.savefig(io.BytesIO(), dpi=20)
+
+
+def test_a_second_plot_keeps_an_inverted_axis():
+    figure, axes = pyplot.subplots()
+    try:
+        run().plot(ax=axes)
+        axes.invert_xaxis()
+        before = given_axes._View.of(axes.xaxis)
+        given_axes._cover(axes, "x", before, has_earlier_plot=True)
+        assert axes.xaxis_inverted()
+    finally:
+        pyplot.close(figure)

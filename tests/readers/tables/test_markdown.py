@@ -246,3 +246,10 @@ def test_a_title_selects_one_of_the_pooled_tables(tmp_path):
     parts = "## Fast", FAILOVERS, "## Slow", FAILOVERS.replace("| 182 |", "| 982 |")
     assert read(tmp_path, *parts, column="Fast") == TIMES_MS
     assert read(tmp_path, *parts, column="slow.failover_ms") == [982, *TIMES_MS[1:]]
+
+
+def test_a_table_does_not_take_the_unit_of_an_earlier_subsection(tmp_path):
+    other = "| trial | election_s |\n|---|---|\n| 1 | 9 |\n| 2 | 8 |\n| 3 | 7 |"
+    bare = FAILOVERS.replace("failover_ms", "failover")
+    parts = "## Slow", "### Details", "All times are in seconds.", other, "## Fast", bare
+    assert read(tmp_path, *parts, column="Fast") == TIMES_MS

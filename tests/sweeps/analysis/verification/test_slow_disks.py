@@ -67,7 +67,7 @@ def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_che
     def check(cluster, may_stop_early):
         if not may_stop_early:
             repeated.append(cluster.timeouts.scale)
-        return Stability(100 + 1000 * cluster.network.loss, is_rough=may_stop_early)
+        return Stability(100 + 1000 * cluster.network.loss, stopped_early=may_stop_early)
 
     monkeypatch.setattr(stability, "check_stability", check)
     monkeypatch.setattr(stability, "_REPEATED_MAX", 2)

@@ -223,7 +223,9 @@ def test_only_a_printed_rate_is_estimated_in_full(heartbeats, winner, short_runs
         recommendation = result.recommend("mean")
         text = " ".join(str(recommendation).split())
         assert recommendation.winner == winner
-        rough = {row for row, flaw in recommendation.unstable.items() if flaw.stability.is_rough}
+        rough = {
+            row for row, flaw in recommendation.unstable.items() if flaw.stability.stopped_early
+        }
         printed = heartbeats.index(100)
         assert printed not in rough
         assert rough and len(re.findall(r"\d needless", text)) == 1
@@ -363,8 +365,8 @@ def test_a_plain_run_stops_once_it_cannot_meet_its_limit():
     cluster = raftfast.Scenario.of("default", kind="steady", process_ms=spikes)
     full = search_spikes(cluster, 0.05)
     stopped = search_spikes(cluster, 0.05, limit=1)
-    assert stopped.is_rough and 0 < stopped.elections < full.elections
-    assert not full.is_rough
+    assert stopped.stopped_early and 0 < stopped.elections < full.elections
+    assert not full.stopped_early
     assert search_spikes(cluster, 0.05, limit=full.per_month) == full
 
 

@@ -17,9 +17,12 @@ _stdout: list[TextIO] = []
 
 def hidden() -> AbstractContextManager[object]:
     """Discard what a block prints, unless the program's other threads share `sys.stdout`."""
-    if is_command() or threading.active_count() == 1:
-        return redirect_stdout(io.StringIO())
-    return nullcontext()
+    if not is_command() and threading.active_count() > 1:
+        from .processes import is_alone  # Most runs do not need its imports.
+
+        if not is_alone():
+            return nullcontext()
+    return redirect_stdout(io.StringIO())
 
 
 def divert() -> None:

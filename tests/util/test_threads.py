@@ -2,6 +2,7 @@
 
 import io
 import os
+import random
 import subprocess
 import sys
 import threading
@@ -301,3 +302,25 @@ def test_a_run_in_a_thread_never_replaces_stdout(monkeypatch):
     with ThreadPoolExecutor(1) as pool:
         pool.submit(report).result()
     assert seen == {stdout}
+
+
+@pytest.fixture
+def waiting_thread(request):
+    done = threading.Event()
+    thread = threading.Thread(target=done.wait, name=request.param)
+    thread.start()
+    yield
+    done.set()
+    thread.join()
+
+
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.parametrize("waiting_thread", ["other"], indirect=True)
+def test_short_random_timeouts_are_found_beside_a_thread(waiting_thread):
+    result = raftfast.run({}, 20, strategy=lambda draw: random.uniform(20, 45), jobs=1)
+    assert "no leader would last" in " ".join(str(result).split())
+
+
+@pytest.mark.parametrize("waiting_thread", ["Dask-Offload_0"], indirect=True)
+def test_the_idle_thread_of_dask_does_not_prevent_forks(waiting_thread):
+    assert "Dask-Offload_0" not in [thread.name for thread in processes._other_threads()]

@@ -143,9 +143,10 @@ def _has_only_statistics(table: TextTable) -> bool:
 
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
     names = [table.name for table in tables]
-    for title, read in (part for table in tables for part in table.parts.items()):
-        if within := _strip_name(title, wanted):
-            return _choose([replace(read(), name=title)], within)
+    for pooled in tables:
+        for title, read in pooled.parts.items():
+            if within := _strip_name(title, wanted):
+                return _choose([replace(read(), name=title)], within)
     for table in tables if tables[1:] else ():
         if within := _strip_name(table.name, wanted):
             tables = [table]
@@ -277,7 +278,8 @@ def _check_no_summary(table: TextTable, timed: Sequence[TextTable], wanted: Want
     is_summary = len(table.rows) <= _SUMMARY_ROWS or any(
         map(_COUNTS.fullmatch, table.rows[0].cells)
     )
-    longer = [other for other in timed if len(other.rows) > len(table.rows) and not other.is_setup]
+    runs = [other for other in timed if not (other.is_setup or _has_only_statistics(other))]
+    longer = [other for other in runs if len(other.rows) > len(table.rows)]
     if is_summary and longer and not (table.file.is_json or wanted.is_latency):
         choices = listed(other.name for other in (*longer, table))
         problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"

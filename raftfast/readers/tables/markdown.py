@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import compress
+from itertools import compress, pairwise
 
 from raftfast.errors import InputError
 from raftfast.readers.text_files import TextFile
 from .cells import (
     ELECTION_WORD,
+    FAILURE,
     NEVER,
     ROUND_TRIP,
     STATISTIC,
@@ -26,10 +28,12 @@ from .cells import (
 from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
 _TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
-_FENCE = re.compile(r" {0,3}(?:```[^`]*|~~~.*)")
+_FENCE = re.compile(r"\s*(?:[-*+] |\d+[.)] )?(`{3,}|~{3,})([^`]*)")
 _HTML_COMMENT = re.compile(r"^ {0,3}<!--.*?(?:-->|\Z)", re.MULTILINE | re.DOTALL)
 _DELIMITER_CELL = re.compile(r":?-+:?")
-_NUMBER_SIGN = re.compile(r"(?<!\d )#")
+_FAILED_RUNS = re.compile(r"(?:failed|timed out)(?: (?:runs|trials|elections))?|failures")
+# A total can confirm a count of failures.
+_FAILURE_COUNT = re.compile(f"{_FAILED_RUNS.pattern}|timeouts|no leader|runs|trials|total")
 _SEPARATOR = re.compile(r"[,;|\t]")
 _TRIAL_HEADINGS = ("run", "trial")
 _CELL_WORDS_MAX = 3  # A line with longer cells is a sentence.
@@ -69,21 +73,37 @@ def _plain_lines(written: tuple[str, ...]) -> tuple[str, ...]:
         if "|" not in line or line.lstrip().startswith("#"):
             continue
         # `clean_cell` turns these full-width characters back into a bar and a number sign.
-        cells, bar, rest = line.replace("\\|", "\uff5c").rpartition("|")
-        lines[at] = _NUMBER_SIGN.sub("\uff03", cells) + bar + rest
+        *cells, last = line.replace("\\|", "\uff5c").split("|")
         if not line.lstrip().startswith("|"):  # Otherwise, a comment may follow the last bar.
-            lines[at] = _NUMBER_SIGN.sub("\uff03", lines[at])
+            last = _without_comment_signs(last)
+        lines[at] = "|".join([*map(_without_comment_signs, cells), last])
         is_second_row = at > 0 and "|" in lines[at - 1] and (at == 1 or "|" not in lines[at - 2])
         if is_second_row and _is_delimiter_row(line, lines[at - 1]):
             lines[at] = "|---|"
     return tuple(lines)
 
 
+def _without_comment_signs(cell: str) -> str:
+    """Make a number sign plain text, unless it follows a value, as in "212 # cold"."""
+    if "#" not in cell:
+        return cell
+    value = clean_cell(cell.partition("#")[0])
+    if is_number(value) or NEVER.fullmatch(value):
+        return cell
+    return cell.replace("#", "\uff03")
+
+
 def _without_rows(comment: re.Match[str]) -> str:
     """Replace the rows in a comment with rules. Its other text may still name a unit."""
     if not comment[0].endswith("-->"):
         return comment[0]
-    return "\n".join("---" if "|" in line else line for line in comment[0].split("\n"))
+    lines = comment[0].split("\n")
+    return "\n".join("---" if _is_commented_row(line) else line for line in lines)
+
+
+def _is_commented_row(line: str) -> bool:
+    row = line.strip().removeprefix("<!--").removesuffix("-->")
+    return "|" in row and _can_continue(row, width=2)
 
 
 def _is_delimiter_row(line: str, header_row: str) -> bool:
@@ -112,11 +132,14 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     counts = [_count_measurements(file, section) for section in sections]
     all_text = _lines_in(section.text for section in sections)
     shared_text = all_text - _lines_in(section.text for section in compress(sections, counts))
-    tables = [_table(file, own, shared_text, spaces) for own in by_headings.values()]
+
+    def read(own: list[_Section]) -> TextTable:
+        table = _table(file, own, shared_text, spaces)
+        _add_failures(file, table, own, [section for section in sections if section.headings])
+        return table
+
+    tables = [replace(read(own), parts=_parts(own, read)) for own in by_headings.values()]
     titles = [own[0].title for own in by_headings.values()]
-    for table, own in zip(tables, by_headings.values(), strict=True):
-        table.parts = _parts(file, own, shared_text, spaces)
-    _share_failures(file, tables, list(by_headings.values()))
     # A few numbers beside a longer table are only remarks.
     plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
     if plain_rows > max(1, sum(counts)):
@@ -135,32 +158,52 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
 
 
 def _parts(
-    file: TextFile, pooled: list[_Section], shared_text: set[int], spaces: bool
+    pooled: list[_Section], read: Callable[[list[_Section]], TextTable]
 ) -> dict[str, Callable[[], TextTable]]:
     by_title: dict[str, list[_Section]] = {}
     for section in pooled:
-        if section.title and section.title.lower() not in section.headings:
+        words = set(split_words(section.title))
+        # --column prefers a heading or the number of a column to a title.
+        names_column = any(words <= set(split_words(heading)) for heading in section.headings)
+        if not (names_column or section.title.isdecimal()):
             by_title.setdefault(section.title, []).append(section)
-    return {
-        title: partial(_table, file, own, shared_text, spaces)
-        for title, own in by_title.items()
-        if len(own) < len(pooled)
-    }
+    return {title: partial(read, own) for title, own in by_title.items() if len(own) < len(pooled)}
 
 
-def _share_failures(file: TextFile, tables: list[TextTable], pools: list[list[_Section]]) -> None:
-    """Let each table know the summaries and the lists of failed runs in the other tables."""
-    for table, pool in zip(tables, pools, strict=True) if tables[1:] else ():
-        rows = [_cells(file.lines[at]) for section in pool for at in section.rows[2:]]
-        has_only_failures = all(any(map(NEVER.fullmatch, row[1:])) for row in rows)
-        if not has_only_failures and sum(map(_is_trial, rows)) >= _TRIALS_MIN:
-            continue  # The failures among these runs are their own.
-        texts = [" ".join(row) for row in rows]
-        labelled = [", ".join(map("{} {}".format, pool[0].headings, row)) for row in rows]
-        for other in tables:
-            if other is not table:
-                other.fields += texts + labelled
-                other.strays += texts if has_only_failures else []
+def _add_failures(
+    file: TextFile, table: TextTable, own: list[_Section], sections: list[_Section]
+) -> None:
+    """Let a table know the lists and the counts of failed runs in the other tables."""
+    own_titles = {section.title for section in own}
+    table_counts = Counter(title for title, _ in {(s.title, s.headings) for s in sections})
+    for section in sections:
+        # A summary that shares its title with a table describes only that table.
+        is_about_another = section.title not in own_titles and table_counts[section.title] > 1
+        if section.headings != own[0].headings and not is_about_another:
+            rows = [_cells(file.lines[at]) for at in section.rows[2:]]
+            table.fields += _failure_counts(section.headings, rows)
+            table.strays += _failed_runs(section, rows)
+
+
+def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[str]:
+    """Return each count that has a label such as "failed" to its left or above it."""
+    labelled = [pair for row in rows for pair in pairwise(row)]
+    if len(rows) < _TRIALS_MIN or not any(map(_is_trial, rows)):
+        labelled += [pair for row in rows for pair in zip(headings, row, strict=False)]
+    return [
+        f"{label} {count}" for label, count in labelled if _FAILURE_COUNT.fullmatch(label.lower())
+    ]
+
+
+def _failed_runs(section: _Section, rows: list[list[str]]) -> list[str]:
+    """Return the rows of a table that lists only numbered runs that have failed."""
+    has_failure_title = _FAILED_RUNS.fullmatch(section.title.lower())
+    are_runs = has_failure_title or section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #")
+    have_failed = all(any(map(FAILURE.search, row[1:])) for row in rows)
+    is_labelled = has_failure_title or {"error", "reason"} & set(section.headings[1:2])
+    has_no_times = not any(map(_is_trial, rows))
+    is_list = are_runs and (have_failed or (is_labelled and has_no_times))
+    return [" ".join(row) for row in rows] if is_list else []
 
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
@@ -184,11 +227,10 @@ def _sections(lines: tuple[str, ...]) -> list[_Section]:
     sections = [_Section(text=preamble, outer={0: preamble})]
     headings: tuple[str, ...] = ()
     width = 0  # The number of cells in the last row.
-    is_code = False
+    code = _code_lines(lines)
     for at, line in enumerate(lines):
         is_header_row = _is_header_row(lines, at)
-        is_code ^= bool(_FENCE.fullmatch(line))
-        title = None if is_code else _TITLE.match(line)
+        title = None if at in code else _TITLE.match(line)
         if title:
             sections.append(_next_section(sections[-1], clean_cell(title[2]), level=len(title[1])))
         elif is_header_row and sections[-1].rows:
@@ -205,6 +247,21 @@ def _sections(lines: tuple[str, ...]) -> list[_Section]:
         elif line.strip() and not is_markdown_line(line):
             section.text.append(at)
     return sections
+
+
+def _code_lines(lines: tuple[str, ...]) -> set[int]:
+    """Return the lines of the code blocks, except those of a block that holds a report."""
+    code: set[int] = set()
+    opening, start = "", 0
+    for at, line in enumerate(lines):
+        fence = _FENCE.fullmatch(line)
+        if fence and not opening:
+            opening, start = fence[1], at
+        elif fence and fence[1].startswith(opening) and not fence[2].strip():
+            opening = ""
+            if not any(_is_header_row(lines, inside) for inside in range(start, at)):
+                code.update(range(start, at))
+    return code
 
 
 def _next_section(previous: _Section, title: str, level: int) -> _Section:

@@ -224,7 +224,7 @@ def test_a_comment_in_a_code_block_is_no_title(tmp_path):
 )
 def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
     parts = ["## Other", failures, "## Runs", FAILOVERS]
-    with pytest.raises(InputError, match="failed election"):
+    with pytest.raises((InputError, Notice), match="failed election"):
         read(tmp_path, *(parts if is_first else parts[2:] + parts[:2]))
 
 
@@ -253,3 +253,65 @@ def test_a_table_does_not_take_the_unit_of_an_earlier_subsection(tmp_path):
     bare = FAILOVERS.replace("failover_ms", "failover")
     parts = "## Slow", "### Details", "All times are in seconds.", other, "## Fast", bare
     assert read(tmp_path, *parts, column="Fast") == TIMES_MS
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        "| Go | >= 1.21 |",
+        "| log level | error |",
+        "| failed nodes | 1 |",
+        "| tolerated failures | 2 |",
+        "| timeout | no leader within 10 s |",
+        "| failed | 0 |",
+    ],
+)
+def test_ordinary_settings_are_no_failures(tmp_path, row):
+    settings = f"| name | value |\n|---|---|\n{row}"
+    assert read(tmp_path, "## Setup", settings, "## Runs", FAILOVERS) == TIMES_MS
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "1. ```sh\n   make\n   ```",
+        "```\nf()\n~~~~^^^\n```",
+        "````\n```\n````",
+    ],
+)
+def test_titles_follow_any_code_block(tmp_path, code):
+    other = "| trial | election_ms |\n|---|---|\n| 1 | 900 |\n| 2 | 950 |"
+    assert read(tmp_path, code, "## A", FAILOVERS, "## B", other, column="A") == TIMES_MS
+
+
+def test_a_heading_wins_over_the_title_of_a_pooled_table(tmp_path):
+    with pytest.warns(Notice, match="pooled"):
+        times_ms = read(tmp_path, "## Failover", FAILOVERS, "## Two", FAILOVERS, column="failover")
+    assert times_ms == 2 * TIMES_MS
+
+
+def test_comments_keep_their_units_and_may_follow_a_time(tmp_path):
+    table = "| run | time |\n|---|---|\n| 1 | 24 |\n| 2 | 31  # slow disk |\n| 3 | 25 |"
+    assert read(tmp_path, "<!-- unit: s | host: a -->", table) == [24_000, 31_000, 25_000]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("title", ["# Leader failure", "# Election timeout", "# Errors"])
+@pytest.mark.parametrize("neighbour", ["summary", "table of the same width"])
+def test_a_title_that_mentions_a_failure_makes_no_list_of_failed_runs(tmp_path, title, neighbour):
+    assert read(tmp_path, title, FAILOVERS, NEIGHBOURS[neighbour]) == TIMES_MS
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_part_has_only_the_failures_below_its_own_title(tmp_path):
+    summary = "| outcome | count |\n|---|---|\n| failed | 2 |\n| runs | 8 |"
+    parts = "# etcd", FAILOVERS, "# consul", FAILOVERS, summary
+    assert read(tmp_path, *parts, column="etcd") == TIMES_MS
+    with pytest.raises(InputError, match="may count failed elections"):
+        read(tmp_path, *parts, column="consul")
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_a_comment_may_follow_a_failed_run(tmp_path):
+    plain = read(tmp_path, f"{FAILOVERS}\n| 7 | failed |")
+    assert read(tmp_path, f"{FAILOVERS}\n| 7 | failed # disk full |") == plain

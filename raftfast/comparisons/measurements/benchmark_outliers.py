@@ -41,7 +41,7 @@ def _outlier_ms(times: Elections) -> float | None:
         return None
     longest_ms = times.sample.limit
     if times.method.is_summary:
-        longest_ms = max(run.value_ms("max") for run in times.runs)
+        longest_ms = max(min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs)
     others = moments.without(longest_ms)
     limit_ms = max(_FACTOR * others.mean, others.mean + _DEVIATIONS * math.sqrt(others.variance))
     return longest_ms if 0 < limit_ms < longest_ms < math.inf else None

@@ -58,7 +58,8 @@ loss          | alone          | 0.20   | 0.25  | rate.multi_term <= 40%
 loss          | alone          | 0.16   | 0.12  | rate.multi_term >= 20%
 loss          | against        | 0.31   | 0.43  | rate.multi_term <= +0.1
 loss          | against        | 0.29   | 0.22  | rate.multi_term >= -0.1
-loss          | against        | 0.37   | 0.48  | rate.multi_term <= +30%, mean off
+loss          | against        | 0.37   | 0.48  | rate.multi_term <= +30%, mean off, \
+unavailable_ms.mean off
 loss          | against        | 0.27   | 0.19  | rate.multi_term >= -30%
 censored      | alone          | 1.26   | 1.38  | rate.censored <= 5%
 censored      | against        | 1.06   | 1.13  | election_ms.mean <= +10%

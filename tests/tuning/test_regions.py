@@ -1,13 +1,11 @@
 """What `tune` reads and says about a cluster across regions."""
 
 import math
-from types import SimpleNamespace
 
 import pytest
 
 import raftfast
-from raftfast.tuning.clusters.etcd.summary import EtcdSummary
-from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative
+from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative, Page
 
 LIMITS_S = [0.0001 * 2**power for power in range(16)] + [math.inf]
 
@@ -21,14 +19,7 @@ def probes(times_ms):
 @pytest.mark.parametrize("trips", [(1, 2), (1, 1)])
 def test_a_probe_that_opens_a_connection_does_not_lengthen_the_link(round_trip_ms, trips):
     found = probes([round_trip_ms * factor for factor in trips] * 50)
-    assert found.round_trip_ms() == pytest.approx(round_trip_ms)
-
-
-@pytest.mark.parametrize(
-    ("pings_ms", "expected_ms"), [([192], 192), ([1, 86, 132], 180), ([], 180)]
-)
-def test_only_a_ping_of_the_same_link_replaces_the_probes(pings_ms, expected_ms):
-    assert EtcdSummary._refined_ms(SimpleNamespace(pings_ms=pings_ms), 180) == expected_ms
+    assert found.round_trip_ms([]) == pytest.approx(round_trip_ms)
 
 
 @pytest.mark.slow
@@ -40,3 +31,21 @@ def test_a_bound_from_the_heartbeat_interval_is_named(interval_ms):
     assert (
         "heartbeat-interval" in " ".join(str(advice).split()).partition("The search tried")[2][:150]
     )
+
+
+@pytest.mark.parametrize(
+    ("times_ms", "pings_ms", "expected_ms"),
+    [
+        pytest.param([192, 384], [1, 132, 160], 192, id="nearer members"),
+        pytest.param([200, 600], [200], 200, id="TLS"),
+        pytest.param([192, 384] * 50 + [3000], [132, 192], 192, id="stalls"),
+        pytest.param([192, 384] * 50 + [3000], [132], 204.8, id="stalls and a nearer member"),
+    ],
+)
+def test_only_a_ping_of_the_same_link_replaces_the_probes(times_ms, pings_ms, expected_ms):
+    assert probes(times_ms * 10).round_trip_ms(pings_ms) == pytest.approx(expected_ms)
+
+
+def test_the_single_probe_of_an_old_version_may_lie_at_the_limit_of_a_bucket():
+    page = Page(version="3.2.9", round_trips={"peer": probes([202, 206] * 50)})
+    assert page.round_trip_ms("peer", []) == pytest.approx(204, abs=1)

@@ -72,8 +72,6 @@ _PAGE_LAG_S = 120
 """A page may have been read this many seconds after its `taken_s`."""
 _EXIT_S = 10
 """Controllers that lose their leases within this many seconds count as one loss."""
-_PING_FACTOR = 1.25
-"""The probes give a round trip to within about this factor."""
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -566,13 +564,12 @@ class EtcdSummary:
         """Return the round trips between members, using ping where metrics are missing."""
         links_ms: dict[frozenset[str | None], float] = {}
         for page in self.pages:
-            for other, probes in page.round_trips.items():
-                if (probed_ms := probes.round_trip_ms()) is not None:
+            for other in page.round_trips:
+                if (probed_ms := page.round_trip_ms(other, self.pings_ms)) is not None:
                     link = frozenset((page.member, other))
                     # Both ends measure the same link. Take the shorter time, because a stall at one
                     # end can only lengthen the measurement.
                     links_ms[link] = min(probed_ms, links_ms.get(link, math.inf))
-        links_ms = {link: self._refined_ms(links_ms[link]) for link in links_ms}
         ping_ms = max(self.pings_ms, default=None)
         rows = []
         for sender in ids:
@@ -582,11 +579,6 @@ class EtcdSummary:
             )
             rows.append(tuple(row))
         return tuple(rows)
-
-    def _refined_ms(self, probed_ms: float) -> float:
-        """Prefer a ping that agrees with the probes. A ping that does not is of another link."""
-        low_ms, high_ms = probed_ms / _PING_FACTOR, probed_ms * _PING_FACTOR
-        return max((ms for ms in self.pings_ms if low_ms <= ms <= high_ms), default=probed_ms)
 
 
 def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:

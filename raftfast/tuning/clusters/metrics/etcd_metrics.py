@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -45,6 +45,8 @@ _PROBE_S = 15
 every 30 seconds."""
 _PROBES_MIN = 4
 _TRIPS_PER_PROBE = 1.5
+_PING_FRACTION_MIN = 0.95  # A much shorter ping is that of a nearer member.
+_WITH_ONE_PROBE = ("2.", "3.0.", "3.1.", "3.2.")
 _WARNINGS_MAX = 3
 _MS_TIMESTAMP_MIN = 1e11
 """The threshold above which a Unix time is read as milliseconds rather than seconds."""
@@ -96,35 +98,43 @@ class Cumulative:
         when all values are similar. Otherwise, a few long values have distorted the mean, and the
         median is interpolated within its bucket.
         """
-        return self._quantile_ms(0.5, 1.0) if self.histogram() else None
-
-    def round_trip_ms(self) -> float | None:
-        """Estimate the network's round trip from etcd's probes, or return None as `median_ms` does.
-
-        One of a member's two probes opens a new connection each time, and thus takes two round
-        trips, or more with TLS. Buckets double in size, so the two probes never share a bucket.
-        """
         if self.histogram() is None:
             return None
-        if self._bucket(0.25) == self._bucket(0.75):  # Old versions have only one probe.
+        low_s, limit_s = self._bucket(0.5)
+        if low_s < self._mean_s <= limit_s:
+            return 1000 * self._mean_s
+        if limit_s == math.inf:
+            return 1000 * low_s
+        below = self.counts.get(low_s, 0)
+        part = (self.total / 2 - below) / (self.counts[limit_s] - below)
+        return 1000 * (low_s + part * (limit_s - low_s))
+
+    def round_trip_ms(self, pings_ms: Sequence[float]) -> float | None:
+        """Estimate the network's round trip from etcd's two probes, and from a ping that agrees.
+
+        One probe opens a new connection each time, and thus takes two round trips, or more with
+        TLS. Buckets double in size, so the two probes never share a bucket.
+        """
+        if self.histogram() is None or self._bucket(0.25) == self._bucket(0.75):
             return self.median_ms()
-        return self._quantile_ms(0.25, _TRIPS_PER_PROBE)
+        low_ms, limit_ms = (1000 * end_s for end_s in self._bucket(0.25))
+        mean_ms = 1000 * self._mean_s
+        probed_ms = mean_ms / _TRIPS_PER_PROBE
+        if low_ms < probed_ms <= limit_ms:
+            low_ms = _PING_FRACTION_MIN * probed_ms
+        else:  # Stalls or TLS have distorted the mean, so only the bucket is known.
+            probed_ms = limit_ms
+            low_ms = max(low_ms, _PING_FRACTION_MIN * mean_ms / 2)
+        return max((ms for ms in pings_ms if low_ms < ms <= probed_ms), default=probed_ms)
+
+    @property
+    def _mean_s(self) -> float:
+        return self.sum_s / self.total
 
     def _bucket(self, fraction: float) -> tuple[float, float]:
         """Return the limits in seconds of the bucket that holds a quantile."""
         buckets = pairwise([0.0, *sorted(self.counts)])
         return next(ends for ends in buckets if self.counts[ends[1]] >= fraction * self.total)
-
-    def _quantile_ms(self, fraction: float, mean_divisor: float) -> float:
-        low_s, limit_s = self._bucket(fraction)
-        mean_s = self.sum_s / self.total / mean_divisor
-        if low_s < mean_s <= limit_s:
-            return 1000 * mean_s
-        if limit_s == math.inf:
-            return 1000 * low_s
-        below = self.counts.get(low_s, 0)
-        part = (fraction * self.total - below) / (self.counts[limit_s] - below)
-        return 1000 * (low_s + part * (limit_s - low_s))
 
 
 @dataclass
@@ -162,6 +172,11 @@ class Page:
         if self.member:
             ids.add(self.member)
         return ids
+
+    def round_trip_ms(self, peer: str, pings_ms: Sequence[float]) -> float | None:
+        if (self.version or "").startswith(_WITH_ONE_PROBE):
+            return self.round_trips[peer].median_ms()
+        return self.round_trips[peer].round_trip_ms(pings_ms)
 
     @property
     def has_history(self) -> bool:

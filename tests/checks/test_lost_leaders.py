@@ -221,3 +221,31 @@ def test_a_huge_cluster_gets_few_further_elections(nodes, expected, monkeypatch)
     monkeypatch.setattr(collapse, "_run", deposing_run)
     assert collapse.find_early_deposals.__wrapped__(raftfast.Scenario.of("paper", nodes=nodes))
     assert counts == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("preset", "nodes", "links"),
+    [
+        ("paper", 5, [{"from": 0, "to": 1, "loss": 1}]),
+        (
+            "etcd",
+            3,
+            [
+                {"from": [1, 2], "to": 0, "one_way": True, "loss": 0.6},
+                {"from": 1, "to": 2, "loss": 0.01},
+            ],
+        ),
+    ],
+)
+def test_elections_that_end_with_another_leader_breach_nothing(preset, nodes, links):
+    keys = {"nodes": nodes, "trials": 50, "network.link": links}
+    assert raftfast.check(preset, thresholds="needless_per_month <= 100", **keys).exit_code == 0
+
+
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_first_leaders_that_mostly_last_fail_no_check_by_chance(seed):
+    """In 4,000 trials, 15 % of these leaders are deposed. Samples of 40 can show over 25 %."""
+    keys = {"nodes": 3, "pre_vote": "on", "check_quorum": True, "seed": seed}
+    scenario = raftfast.Scenario.of("paper", latency={"p50": 7.5, "p99": 3000}, **keys)
+    assert collapse.find_early_deposals(scenario) == ""

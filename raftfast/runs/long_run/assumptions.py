@@ -28,8 +28,11 @@ def memory_note(scenario: Scenario) -> str:
     if not rest.memory or rest.problem:
         return ""
     rest_ms = rest.heartbeats * scenario.timeouts.heartbeat_ms
+    state = "The strategy keeps state, and its"
+    if rest.memory == "shared":
+        state = "All servers and trials share the strategy's state, unlike that of an instance. Its"
     return (
-        f"The strategy keeps state, and its running cluster simulated only about {time(rest_ms)} "
+        f"{state} running cluster simulated only about {time(rest_ms)} "
         "before each fault, so what it learns over longer times is not seen. To confirm the "
         f"failover, run `{command_line(_plain_run(scenario))}` and read unavailable_ms."
     )
@@ -43,8 +46,11 @@ def _plain_run(scenario: Scenario) -> list[str]:
     plain = steady(scenario, [crash], _LEARNING_MS + 2 * span_ms)
     base = scenario.system if scenario.system in preset.names() else "default"
     words = ["raftfast", "run", base, "-n", str(_TRIALS)]
-    if scenario.timeouts.code:
-        words += ["--strategy", strategy_argument(scenario)]
+    if code := scenario.timeouts.code:
+        words += [
+            "--strategy",
+            strategy_argument(scenario) if code.origin else f"FILE.py:{code.name}",
+        ]
     for option in differing_keys(plain, Scenario.preset(base).to_dict())[1::2]:
         if not option.startswith((f"{STRATEGY}=", "stop.on=", "stop.limit_ms=")):
             words += ["-p", option]

@@ -86,16 +86,19 @@ class Probe:
     @cached_property
     def memory(self) -> Memory | None:
         """Where the strategy keeps what it remembers of earlier calls, if it remembers any."""
+
+        def simulate(config: EngineConfig) -> None:
+            Probe(self._cluster, config)._observe(SHORTEST_HEARTBEATS)
+
+        # This comes first, because shared state may have nothing left to learn in a second run.
+        is_python = self._config.strategy.kind == c.STRATEGY_PYTHON
+        has_state = is_python and depends_on_order(self._config, simulate)
         if self._observe(SHORTEST_HEARTBEATS) is None:
             return None  # The leader does not last, and the long run will show why.
         strategy = self._worker.ensemble.strategy
         if any(map(strategy.remembers_calls, range(self._config.nodes))):
             return "own"
-
-        def simulate(config: EngineConfig) -> None:
-            Probe(self._cluster, config)._observe(SHORTEST_HEARTBEATS, ns(MONTH_MS))
-
-        return "shared" if depends_on_order(self._config, simulate) else None
+        return "shared" if has_state else None
 
     def crashes(self, heartbeats: int, jumps: bool) -> Floats | None:
         """Return the detection and failover times of a short long run with the given rest."""
@@ -113,6 +116,8 @@ class Probe:
 
     def remembers_harmless_stalls(self, heartbeats: int, jump_ns: int) -> bool:
         """Return whether stalls without an election change the timeouts after a jump and a rest."""
+        if not self._repeats:  # Its own random numbers would look like memory.
+            return False
         spare_ns = ns(self._cluster.timeouts.scaled_ms[0]) - self.heartbeat_ns
         lengths_ns = np.linspace(0.3, 0.9, _SHORT_STALLS) * max(spare_ns, 0)
         timeouts = []
@@ -157,8 +162,9 @@ class Probe:
         first, second = map(self._observe, _NEARBY_HEARTBEATS)
         return first is not None and second is not None and _have_same_election(first, second)
 
-    def _play(self, planned: Ints, *, jumps: bool = True, fixes_timeouts: bool = True) -> Any:
+    def _play(self, rows: Ints, *, jumps: bool = True, fixes_timeouts: bool = True) -> Any:
         """Add their results to some episodes, and return the driver unless the cluster fails."""
+        planned = rows.copy()
         try:
             while True:
                 self._worker.build()
@@ -166,10 +172,9 @@ class Probe:
                 driver = engine.load().LongRun(ensemble, self._timeout_ns, 0, jumps, False)
                 if fixes_timeouts:
                     driver.fix_random_timeouts()
-                rows = planned.copy()
+                rows[:] = planned
                 played = driver.run(1, 0, rows.reshape(-1).data, len(rows))
                 if ensemble.status == c.STATUS_RUNNING:
-                    planned[:] = rows
                     return driver if played == len(rows) else None
                 self._worker.grow(0)
         except RaftfastError:  # A jump, for example, can make a timeout invalid.

@@ -40,19 +40,19 @@ def warn_of_corrections(
     spec: Spec, sources: Sequence[Store], replay_differs: Callable[[Store], bool]
 ) -> None:
     """Warn if some files were written before a correction that affects them, and some after."""
-    stores = {source.meta.definition()["version"]: source for source in sources}
-    if len(stores) == 1:
+    versions = [source.meta.definition()["version"] for source in sources]
+    if len(set(versions)) == 1:
         return
-    corrections = {version: corrections_since(spec, version) for version in stores}
-    fewest = min(corrections.values(), key=len)
-    for version, names in corrections.items():
-        missed = [name for name in names if name not in fewest]
-        if missed == [OLD_TRIALS.notice] and not replay_differs(stores[version]):
+    corrections = {version: corrections_since(spec, version) for version in set(versions)}
+    fewest = min((corrections[version] for version in versions), key=len)
+    for source, version in zip(sources, versions, strict=True):
+        missed = [name for name in corrections[version] if name not in fewest]
+        if missed == [OLD_TRIALS.notice] and not replay_differs(source):
             continue
         if missed:
             problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
             remedy = "its points may not be comparable with the others, so run that shard again"
-            warnings.warn(f"{stores[version].path}: {problem}; {remedy}", Notice, stacklevel=4)
+            warnings.warn(f"{source.path}: {problem}; {remedy}", Notice, stacklevel=4)
 
 
 def are_equivalent(first: Spec, second: Spec) -> bool:

@@ -89,7 +89,7 @@ def _fields(value: Any) -> dict[str, Any]:
     """Return the parts of a table or of a list of tables, by the text that follows its key."""
     if isinstance(value, list) and all(isinstance(entry, Mapping) for entry in value):
         return {f"[{index}]": entry for index, entry in enumerate(value)}
-    if isinstance(value, Mapping) and not _is_file(value):
+    if isinstance(value, Mapping) and not _is_file(value) and "uniform" not in value:
         return {f".{name}": part for name, part in value.items()}
     return {}
 

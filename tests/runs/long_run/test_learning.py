@@ -2,6 +2,7 @@
 
 import json
 import math
+import random
 import re
 import shlex
 from pathlib import Path
@@ -116,6 +117,7 @@ def test_harmless_stalls_within_the_memory_get_no_rate(per_day, is_declined):
 
 
 @pytest.mark.slow
+@pytest.mark.follows("To confirm the failover, run")
 @pytest.mark.parametrize("command", ["run", "compare --strategy uniform"])
 def test_the_note_has_a_plain_run_that_confirms_the_failover(command, tmp_path):
     line = f"{command} default -p nodes=3 -p election=3000..6000 -p heartbeat=1000 -n 200 -j 1"
@@ -127,3 +129,28 @@ def test_the_note_has_a_plain_run_that_confirms_the_failover(command, tmp_path):
     confirmed = json.loads(run_command(*shlex.split(plain), "--json", cwd=tmp_path).stdout)
     failover_ms = confirmed["metrics"]["unavailable_ms"]["mean"]
     assert failover_ms == pytest.approx(entry["failover_ms"], rel=0.2)
+
+
+def test_a_plain_run_shows_a_strategy_only_the_times_of_its_trials():
+    times_ms = []
+
+    def logging(draw):
+        times_ms.append(draw.now_ms)
+        return draw.uniform_ms
+
+    str(raftfast.run(THREE, 20, strategy=logging, jobs=1))
+    assert max(times_ms) < 60_000
+
+
+class WithOwnNumbers:
+    def __init__(self):
+        self.rng = random.Random()
+
+    def timeout_ms(self, draw):
+        return self.rng.uniform(150, 300)
+
+
+@pytest.mark.slow
+def test_random_numbers_are_no_memory_of_stalls():
+    cluster = with_stalls(THREE.with_strategy(WithOwnNumbers), (1, (10, 200)))
+    assert LongTrials(cluster, scenario_stall_rates(cluster)).needless_per_month(50) > 1

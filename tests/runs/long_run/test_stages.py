@@ -12,8 +12,8 @@ from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 
 
 def test_a_long_rest_gets_only_the_stalls_that_were_left_out():
-    (rate,) = scenario_stall_rates(with_stalls(Scenario.preset("paper"), (200, (1, 1000))))
-    stall = ScreenedStall(rate, harmless_ms=999.99)
+    (rate,) = scenario_stall_rates(with_stalls(Scenario.preset("paper"), (2000, (1, 1000))))
+    stall = ScreenedStall(rate, harmless_ms=999.999)
     schedule = Schedule([stall], 75, 1, precision.DEFAULT, rest_heartbeats=1536)
     planned, _, weights = schedule.faults(1.0, 0)
     added_ms = planned[weights == 0, c.EPISODE_LENGTH] / NS_PER_MS

@@ -7,7 +7,7 @@ from raftfast import InputError, Scenario
 from raftfast.core import constants as c
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run.bursts import Bursts
-from raftfast.runs.long_run.expectation import failover_metrics, interval_fields, margin
+from raftfast.runs.long_run.expectation import failover_metrics, half_width, interval_fields
 from raftfast.runs.long_run.stalls import (
     StallRate,
     scenario_stall_rates,
@@ -48,7 +48,7 @@ def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
 
 
 def test_an_interval_uses_student_s_t_and_never_begins_below_zero():
-    assert margin(np.array([1.0, 3, 5, 7, 9])) == pytest.approx(2.776 * 2**0.5, rel=0.003)
+    assert half_width(np.array([1.0, 3, 5, 7, 9])) == pytest.approx(2.776 * 2**0.5, rel=0.003)
     assert interval_fields("x", 1, -2, 4) == {"x": 1, "x_ci95_low": 0, "x_ci95_high": 4}
 
 

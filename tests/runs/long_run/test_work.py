@@ -39,6 +39,8 @@ def test_the_work_is_the_same_without_shortcuts(monkeypatch, name, keys):
         ({"loss": 0.1}, 0.1, 0.4),
         (DISK, 0.05, 0.4),
         ({"latency": {"lognormal": [100, 1]}}, 0.5, 1),
+        # Heartbeat skipping makes these events cheap, but a lower price would change results.
+        ({"latency": {"p50": 5, "p99": 11, "max": 1000}, "loss": 0.005}, 1, 1),
         ({"strategy": "dynatune"}, 1, 1),
         ({"strategy": "phi-accrual", **DISK}, 1, 1),
     ],
@@ -55,7 +57,6 @@ def test_disturbances_make_events_expensive(keys, lowest, highest):
         ("etcd", {"latency": {"lognormal": [30, 0.8]}, "process_ms": 0.1}),
         ("etcd", {"latency": {"lognormal": [60, 0.7]}, "heartbeat-interval": 20}),
         ("etcd", {"latency": {"lognormal": [3, 1]}, "loss": 0.005}),
-        ("etcd", {"latency": {"p50": 5, "p99": 11, "max": 1000}, "loss": 0.005}),
         ("etcd", {"latency": {"lognormal": [3, 0.8]}, "strategy": "phi-accrual"}),
         ("etcd", {"latency": 3, "loss": 0.08}),
         ("consul", {"latency": {"lognormal": [20, 1]}, "raft_multiplier": 1}),

@@ -189,10 +189,10 @@ OTHER = [
      "common_random_numbers: false here, true there"),
     ("wan.toml", "[3, {", "[4, {", "sweep.network.latency_ms: [0] is 4 here, 3 there"),
     ("wan.toml", '["redraw", "keep"]', '["redraw", "keep", "fixed"]', "sweep.timeouts.timer: "),
-    ("wan.toml", "cluster.nodes = 3\n", "cluster.nodes = 3\nnetwork.loss = 0.1\n", "point[0]: "),
+    ("wan.toml", "cluster.nodes = 3\n", "cluster.nodes = 3\nnetwork.loss = 0.1\n", "point[0]."),
     ("wan.toml", '[[exclude]]\ncluster.nodes = 5\ntimeouts.timer = "keep"\n', "", "exclude: "),
     ("wan.toml", "[base]", "[base]\nnetwork.loss = 0.1", "base.network.loss: 0.1 here, unset "),
-    ("wan.toml", 'under = "slow-disk"', 'under = "deaf"', "point[2]: "),
+    ("wan.toml", 'under = "slow-disk"', 'under = "deaf"', "point[2].under: "),
     ("wan.toml", 'file = "base.toml"', 'file = "base.toml"\nunder = "deaf"', "base.under: "),
     ("base.toml", "paper", "etcd-3.4", "base.file: timeouts.election_ms: 1000..2000 here, "),
     ("base.toml", "[node]", "seed = 3\n[node]", "seed: 3 here, 1 there"),
@@ -200,7 +200,7 @@ OTHER = [
     ("costs.csv", "0.75", "0.76", "base.node.process_ms: a file with contents "),
     ("slow.csv", "12", "13", "sweep.network.latency_ms: [2] is a file with contents "),
     ("ping.txt", "4 packets", "5 packets", "sweep.network.latency_ms: [1] is a file with "),
-    ("three.csv", "30", "31", "point[0]: "),
+    ("three.csv", "30", "31", "point[0]."),
 ]  # fmt: skip
 
 

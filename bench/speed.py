@@ -34,6 +34,7 @@ DOCUMENT = BENCH.parent / "docs/background/performance.md"
 RESULTS = BENCH / "RESULTS.md"
 README = BENCH.parent / "README.md"
 HEADLINE = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
+BESIDE_OTHERS = re.compile(r"(?<=<!-- by bench/speed.py: c -->\n).*?(?=<!-- end -->)", re.DOTALL)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
@@ -132,7 +133,7 @@ def save_tables(workloads: Mapping[str, Workload], gate: Gate, rounds: int) -> N
 
 
 def headline(seconds: Mapping[str, float]) -> str:
-    """The README's table of speeds, and its ratios to other simulators."""
+    """The README's table of speeds."""
     first = next(iter(seconds.values()))
     trials_s = {
         "Cold start": first,
@@ -146,14 +147,20 @@ def headline(seconds: Mapping[str, float]) -> str:
     lines += [f"| {name} | {amount(1 / trial_s)} |" for name, trial_s in trials_s.items()]
     lines += [
         "",
-        f"A cold start is {rounded(seconds[IN_C] / first)} times as fast as in a scalar C program, "
-        f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as in SimPy.",
-        f"In the event loop, it takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as "
-        "long as in C.",
+        f"In the event loop, a cold start takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} "
+        "times as long as in C.",
         "A sweep of 2,000 etcd configurations, with 10,000 crashes each, takes "
         f"{rounded(seconds[MIXED_SWEEP])} s.",
     ]
     return "\n".join(lines) + "\n"
+
+
+def beside_others(seconds: Mapping[str, float]) -> str:
+    first = next(iter(seconds.values()))
+    return (
+        f"A cold start is {rounded(seconds[IN_C] / first)} times as fast as in a scalar C program, "
+        f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as in SimPy.\n"
+    )
 
 
 def _processor() -> str:
@@ -185,7 +192,8 @@ def main() -> None:
     print(*table(chosen, gate), sep="\n")
     if options.save:
         now = {name: gate.new.median_s(name) for name in chosen}
-        README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
+        text = HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8"))
+        README.write_text(BESIDE_OTHERS.sub(lambda _: beside_others(now), text), "utf-8")
         save_tables(chosen, gate, options.rounds)
 
 

@@ -72,7 +72,7 @@ def simulated(cut: Cut) -> Elections:
     )
 
     def changes(within_ms: int) -> Any:
-        lasting = scenario.replace(stop={"duration_ms": begin_ms + within_ms})
+        lasting = scenario.replace(stop={"duration_ms": begin_ms + max(within_ms, 1)})
         return raftfast.run(lasting, TRIALS, jobs=1).samples["leader_changes"]
 
     # A shorter trial is the beginning of a longer trial, so bisection finds the median.

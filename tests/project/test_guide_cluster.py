@@ -46,21 +46,22 @@ def printed(line):
 def test_the_cluster_goes_through_every_command(system, timeouts):
     edit("cluster.toml", ETCD, system)
     two = "--strategy uniform --strategy slots"
+    sizes = "-L nodes=3,5,7,9 --x nodes --plot nodes.svg"
     expected = {
         "run cluster.toml --stalls own": "needless elections",
         f"compare cluster.toml {two} --stalls own -n 500": "slots",
-        "compare --measured failovers.csv cluster.toml": "12 measured values",
+        "compare --measured failovers.csv cluster.toml": "12 measured",
         f"sweep cluster.toml -L {timeouts} --stalls own --refine -n 300 -o c.db": "Use ",
         "top c.db": "Use ",
         "trace cluster.toml --trial 0": "leader",
         f"rank cluster.toml {two} --stalls own --fixed-parameters -n 300": "slots",
         "tune cluster.toml": " ms",
-        "sweep cluster.toml --scenario leader-crash -L nodes=3,5,7,9 -n 100 --x nodes": "nodes",
+        f"sweep cluster.toml --scenario leader-crash {sizes} -n 100": "nodes",
         "sweep cluster.toml -L persist_ms.p99=9,40,120 -n 100": "3 of 3 points",
         "run cluster.toml -p nodes=7 --scenario site-loss -n 50": "7 servers",
-        "check cluster.toml --init raftfast.toml": "",
+        "init --check cluster.toml": "",
         "check raftfast.toml -n 200 --save first.json": "",
-        "check raftfast.toml -n 200 --against first.json --save second.json": "PASS",
+        "check raftfast.toml -n 200 --against first.json --save second.json": "13 scenarios",
         "history first.json second.json": "2 ",
     }
     for line, words in expected.items():
@@ -129,3 +130,8 @@ def test_a_remote_replica_of_tikv_gets_the_keys_that_describe_it():
     with pytest.raises(InputError) as caught:
         remote.replace(**{"raft-min-election-timeout-ticks": 50})
     assert "did you mean" not in str(caught.value)
+
+
+def test_a_check_reads_a_file_of_latencies_only_as_latencies():
+    Path("link.csv").write_text("latency_ms,pause_ms\n2,\n3,\n4,\n", encoding="utf-8")
+    assert raftfast.check("etcd", trials=20, latency={"samples": "link.csv"}, save="b.json").passed

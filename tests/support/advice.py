@@ -17,6 +17,7 @@ _NAMES_COMMAND = re.compile(
 NOT_FOLLOWED = {
     "names an option or a command without suggesting it": [
         "cannot be combined with",
+        "{3,}|~{3,}",  # the pattern of a code fence
         "cannot be written",
         "not a baseline of",
         "--strict: {}",

@@ -7,8 +7,10 @@ from raftfast import Scenario
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants as c
 from raftfast.runs.long_run import collapse, precision
+from raftfast.runs.long_run.needless import NO_ELECTIONS, confirm
 from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
 from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
+from tests.conftest import HAS_COMPILED
 
 
 def test_a_long_rest_gets_only_the_stalls_that_were_left_out():
@@ -30,3 +32,13 @@ def test_a_collapse_needs_both_the_mean_and_two_trials(fractions, collapses, mon
     columns = {c.COLUMN_UNAVAILABLE_MS: np.array(fractions) * collapse._duration_ms(cluster) * 1e6}
     monkeypatch.setattr(collapse, "_run", lambda *_: columns)
     assert bool(collapse.find_collapse.__wrapped__(cluster)) == collapses
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not HAS_COMPILED, reason="simulates months of a cluster")
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_a_confirming_run_goes_on_until_its_elections_allow_a_verdict(seed):
+    """Plain runs of this cluster have five elections a month. One budget sees about three."""
+    keys = {"nodes": 3, "latency": {"p50": 10, "p99": 30.1}, "network.ordered": False}
+    cluster = Scenario.of("logcabin", electionTimeoutMilliseconds=150, seed=seed, **keys)
+    assert confirm(NO_ELECTIONS, cluster, limit=1.0, sharing=1).low > 1

@@ -39,11 +39,11 @@ def printed(line):
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="simulates many running clusters")
 @pytest.mark.parametrize(
-    ("system", "timeouts"),
-    [(ETCD, "election-timeout=2000,3000"), ('preset = "consul"\n', "raft_multiplier=3,5")],
+    ("system", "timeouts", "size"),
+    [(ETCD, "election-timeout=2000,3000", 13), ('preset = "consul"\n', "raft_multiplier=3,5", 14)],
     ids=["etcd", "consul"],
 )
-def test_the_cluster_goes_through_every_command(system, timeouts):
+def test_the_cluster_goes_through_every_command(system, timeouts, size):
     edit("cluster.toml", ETCD, system)
     two = "--strategy uniform --strategy slots"
     sizes = "-L nodes=3,5,7,9 --x nodes --plot nodes.svg"
@@ -61,7 +61,7 @@ def test_the_cluster_goes_through_every_command(system, timeouts):
         "run cluster.toml -p nodes=7 --scenario site-loss -n 50": "7 servers",
         "init --check cluster.toml": "",
         "check raftfast.toml -n 200 --save first.json": "",
-        "check raftfast.toml -n 200 --against first.json --save second.json": "13 scenarios",
+        "check raftfast.toml -n 200 --against first.json --save second.json": f"{size} scenarios",
         "history first.json second.json": "2 ",
     }
     for line, words in expected.items():

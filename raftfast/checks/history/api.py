@@ -163,11 +163,9 @@ def _labels(paths: Sequence[str]) -> Sequence[str]:
 def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
     """Yield notes on noise, on trends that cover fewer versions, and on leaderless elections."""
     if len(versions) > 1:
-        all_elections = [
-            elections
-            for version in versions
-            for elections in without_outliers(version.measured, version.name).values()
-        ]
+        measured = [version.measured for version in versions]
+        sides = without_outliers(measured, (version.name for version in versions))
+        all_elections = [elections for side in sides for elections in side.values()]
         yield from noise_notes([all_elections])
     yield from origin_notes({version.name: version.measured.values() for version in versions})
     yield from _late_benchmark_notes(versions, all_trends)

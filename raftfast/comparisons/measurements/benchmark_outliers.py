@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from statistics import median_high
 
 from raftfast._util.error_messages import listed
 from raftfast._util.wording import counted, time
 from raftfast.comparisons.elections import Elections
+from raftfast.statistics.means import SampleMoments
 
 _ROUNDS_MIN = 5
 _DEVIATIONS = 6
@@ -16,12 +18,23 @@ _FACTOR = 1.25
 standard deviations."""
 
 
-def without_outliers(side: Mapping[str, Elections], file: str) -> dict[str, Elections]:
-    marked = dict(side)
-    for name, times in side.items():
-        if outlier_ms := _outlier_ms(times):
-            label = f"{name} in {file}" if name else file
-            marked[name] = times._replace(outlier_ms=outlier_ms, label=label)
+def without_outliers(
+    sides: Sequence[Mapping[str, Elections]], files: Iterable[str]
+) -> list[dict[str, Elections]]:
+    """Mark the outliers. A slow round is no outlier if another side has several such rounds."""
+    variances: dict[str, list[float]] = {}
+    for side in sides:
+        for name, times in side.items():
+            if split := _longest_and_others(times):
+                variances.setdefault(name, []).append(split[1].variance)
+    usual = {name: median_high(variances[name]) for name in variances}
+
+    marked = [dict(side) for side in sides]
+    for side, file in zip(marked, files, strict=True):
+        for name in side.keys() & usual.keys():
+            if outlier_ms := _outlier_ms(side[name], usual[name]):
+                label = f"{name} in {file}" if name else file
+                side[name] = side[name]._replace(outlier_ms=outlier_ms, label=label)
     return marked
 
 
@@ -33,7 +46,16 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
     return [f"the means leave out {counted(len(outliers), 'outlier')}: {listed(outliers)}"]
 
 
-def _outlier_ms(times: Elections) -> float | None:
+def _outlier_ms(times: Elections, usual_variance: float) -> float | None:
+    if not (split := _longest_and_others(times)):
+        return None
+    longest_ms, others = split
+    deviation_ms = math.sqrt(max(others.variance, usual_variance))
+    limit_ms = max(_FACTOR * others.mean, others.mean + _DEVIATIONS * deviation_ms)
+    return longest_ms if 0 < limit_ms < longest_ms else None
+
+
+def _longest_and_others(times: Elections) -> tuple[float, SampleMoments] | None:
     if not times.method.tool or times.method.is_folder or times.failures:
         return None
     moments = times.moments
@@ -42,6 +64,4 @@ def _outlier_ms(times: Elections) -> float | None:
     longest_ms = times.sample.limit
     if times.method.is_summary:
         longest_ms = max(min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs)
-    others = moments.without(longest_ms)
-    limit_ms = max(_FACTOR * others.mean, others.mean + _DEVIATIONS * math.sqrt(others.variance))
-    return longest_ms if 0 < limit_ms < longest_ms < math.inf else None
+    return (longest_ms, moments.without(longest_ms)) if longest_ms < math.inf else None

@@ -37,7 +37,8 @@ _SUMMARY = re.compile(
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
 _COUNTS = re.compile(r"runs|trials|elections|samples|count", re.IGNORECASE)
-_SUMMARY_ROWS = 3  # with the header row
+_RUN_NUMBER = re.compile(r"run|trial|#|run #", re.IGNORECASE)
+_SUMMARY_ROWS = 3
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
@@ -158,7 +159,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
         _candidates(tables, timed, wanted, is_selected=is_selected), wanted
     )
     if not wanted.column:
-        _check_no_summary(table, timed, wanted)
+        _check_no_summary(table, column, timed, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
         table.left_out["table"] += [name for name in names if name != table.name]
@@ -273,11 +274,14 @@ def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
 
 
-def _check_no_summary(table: TextTable, timed: Sequence[TextTable], wanted: Wanted) -> None:
+def _check_no_summary(
+    table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
+) -> None:
     """Raise InputError if a table of settings or summaries was preferred to a longer one."""
-    is_summary = len(table.rows) <= _SUMMARY_ROWS or any(
-        map(_COUNTS.fullmatch, table.rows[0].cells)
-    )
+    headings = column.heading.cells if column.heading else []
+    if headings and _RUN_NUMBER.fullmatch(headings[0]):
+        return
+    is_summary = len(table.rows) <= _SUMMARY_ROWS or any(map(_COUNTS.fullmatch, headings))
     runs = [other for other in timed if not (other.is_setup or _has_only_statistics(other))]
     longer = [other for other in runs if len(other.rows) > len(table.rows)]
     if is_summary and longer and not (table.file.is_json or wanted.is_latency):

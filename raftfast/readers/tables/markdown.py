@@ -175,6 +175,7 @@ def _add_failures(
 ) -> None:
     """Let a table know the lists and the counts of failed runs in the other tables."""
     own_titles = {section.title for section in own}
+    timed_runs = {row.cell(0) for row in table.rows[1:]}
     table_counts = Counter(title for title, _ in {(s.title, s.headings) for s in sections})
     for section in sections:
         # A summary that shares its title with a table describes only that table.
@@ -182,7 +183,7 @@ def _add_failures(
         if section.headings != own[0].headings and not is_about_another:
             rows = [_cells(file.lines[at]) for at in section.rows[2:]]
             table.fields += _failure_counts(section.headings, rows)
-            table.strays += _failed_runs(section, rows)
+            table.strays += _failed_runs(section, rows, timed_runs)
 
 
 def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[str]:
@@ -195,9 +196,11 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
     ]
 
 
-def _failed_runs(section: _Section, rows: list[list[str]]) -> list[str]:
+def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
     """Return the rows of a table that lists only numbered runs that have failed."""
     has_failure_title = _FAILED_RUNS.fullmatch(section.title.lower())
+    if not has_failure_title and timed_runs <= {row[0] for row in rows if row}:
+        rows = [row for row in rows if timed_runs.isdisjoint(row[:1])]  # It describes every run.
     are_runs = has_failure_title or section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #")
     have_failed = all(any(map(FAILURE.search, row[1:])) for row in rows)
     is_labelled = has_failure_title or {"error", "reason"} & set(section.headings[1:2])

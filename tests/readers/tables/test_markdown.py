@@ -233,6 +233,7 @@ def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
     [
         "| nodes | election (ms) | heartbeat (ms) |\n|---|---|---|\n| 5 | 150 | 50 |",
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 3,
+        "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
     ],
 )
 def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
@@ -240,6 +241,25 @@ def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
     with pytest.raises(InputError, match="choose one with --column: Runs, Setup"):
         read(tmp_path, *parts)
     assert read(tmp_path, *parts, column="Runs") == TIMES_MS
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_few_numbered_runs_are_read_beside_a_longer_table_of_other_times(tmp_path):
+    runs = "| run | failover_ms |\n|---|---|\n| 1 | 182 |\n| 2 | 240 |\n| 3 | 201 |"
+    syncs = "| sample | fsync_ms |\n|---|---|" + "\n| 1 | 2.5 |" * 10
+    assert read(tmp_path, "## Failovers", runs, "## Disk", syncs) == [182, 240, 201]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(("heading", "cell"), [("fault", "leader failure"), ("error", "none")])
+def test_a_table_that_describes_every_run_lists_only_its_further_runs_as_failed(
+    tmp_path, heading, cell
+):
+    rows = [f"| {run} | {cell} |" for run in range(1, len(TIMES_MS) + 1)]
+    other = "\n".join([f"| run | {heading} |", "|---|---|", *rows])
+    assert read(tmp_path, "## Runs", FAILOVERS, "## Other", other) == TIMES_MS
+    with pytest.raises((InputError, Notice), match="failed election"):
+        read(tmp_path, "## Runs", FAILOVERS, "## Other", f"{other}\n| 7 | timeout |")
 
 
 def test_a_title_selects_one_of_the_pooled_tables(tmp_path):

@@ -46,6 +46,23 @@ def test_only_a_ping_of_the_same_link_replaces_the_probes(times_ms, pings_ms, ex
     assert probes(times_ms * 10).round_trip_ms(pings_ms) == pytest.approx(expected_ms)
 
 
+@pytest.mark.slow
+def test_a_link_without_a_metric_is_assumed_to_be_as_slow_as_the_slowest_known_link(tmp_path):
+    name = "etcd_network_peer_round_trip_time_seconds"
+    lines = ['etcd_server_version{server_version="3.5.12"} 1', 'etcd_server_id{server_id="a1"} 1']
+    lines += ["etcd_server_has_leader 1", "etcd_server_leader_changes_seen_total 1"]
+    for peer, round_trip_ms in [("b2", 1), ("c3", 180)]:
+        found = probes([round_trip_ms, 2 * round_trip_ms] * 50)
+        for limit_s, count in found.counts.items():
+            limit = "+Inf" if limit_s == math.inf else limit_s
+            lines.append(f'{name}_bucket{{To="{peer}",le="{limit}"}} {count}')
+        lines += [f'{name}_sum{{To="{peer}"}} {found.sum_s}', f'{name}_count{{To="{peer}"}} 100']
+    (tmp_path / "metrics.txt").write_text("\n".join([*lines, ""]), encoding="utf-8")
+    text = " ".join(str(raftfast.tune(tmp_path / "metrics.txt")).split())
+    assert "A round trip takes 180 ms, so use 1800 ms" in text
+    assert "the longest known round trips are assumed" in text
+
+
 def test_the_single_probe_of_an_old_version_may_lie_at_the_limit_of_a_bucket():
     page = Page(version="3.2.9", round_trips={"peer": probes([202, 206] * 50)})
     assert page.round_trip_ms("peer", []) == pytest.approx(204, abs=1)

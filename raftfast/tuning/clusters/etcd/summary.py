@@ -507,7 +507,8 @@ class EtcdSummary:
             yield f"The metrics lack {HAS_LEADER}, so they can hide time without a leader."
         assumed = ["fast disks"] if data.fsyncs is None else []
         if any(None in row for row in data.rtt_ms):
-            assumed.append("short round trips")
+            is_any_known = any(map(any, data.rtt_ms))
+            assumed.append("the longest known round trips" if is_any_known else "short round trips")
         if assumed:
             yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
 

@@ -26,9 +26,8 @@ def loses_majority(scenario: Simulated) -> bool:
     for at_ms in {0.0, *(first_ms for _, first_ms, _ in spans)}:
         timed = [fault for fault, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
         for beginning in ([], *([fault] for fault in repeated)):
-            if (timed or beginning) and not _keeps_majority(
-                scenario, timed + under_way + beginning
-            ):
+            together = timed + under_way + beginning
+            if (timed or beginning) and not _keeps_majority(scenario, together):
                 return True
     return False
 

@@ -324,3 +324,18 @@ def test_short_random_timeouts_are_found_beside_a_thread(waiting_thread):
 @pytest.mark.parametrize("waiting_thread", ["Dask-Offload_0"], indirect=True)
 def test_the_idle_thread_of_dask_does_not_prevent_forks(waiting_thread):
     assert "Dask-Offload_0" not in [thread.name for thread in processes._other_threads()]
+
+
+@linux
+def test_a_command_whose_strategy_starts_a_thread_is_told_to_start_none():
+    waiting = "threading.Thread(target=threading.Event().wait, daemon=True).start()"
+    Path("mine.py").write_text(f"import threading\n{waiting}\n{MINE}", encoding="utf-8")
+    words = f"{SWEEP} --strategy mine.py:Mine -j 2".split()
+    done = subprocess.run(
+        [sys.executable, "-m", "raftfast", *words],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert "let the strategy's file start no thread" in done.stderr

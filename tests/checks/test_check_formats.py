@@ -134,6 +134,7 @@ def _json_verdicts(text: str) -> dict[str, tuple[str | None, str | None]]:
     return {row["name"]: (row["status"], row["threshold"]) for row in json.loads(text)}
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_each_json_entry_has_its_worst_status_and_that_threshold(here: Folder) -> None:
     _slower(here, LAN + GATE + 'mean = ["<= 10s", "<= +5%"]\nthroughput = ">= -99%"\n')
     verdicts = _json_verdicts(here.check(*SLOWER, "--format", "json").out)

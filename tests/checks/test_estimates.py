@@ -131,6 +131,13 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
     assert Meter(Scenario.preset("paper"), 10**12).measure().trials < 10**7
 
 
+def test_one_disturbed_turn_does_not_change_the_trials_of_the_baseline(monkeypatch):
+    monkeypatch.setattr("raftfast.checks.baselines.throughput.TURN_S", 0.01)
+    delays_s = iter([0.006])
+    monkeypatch.setattr(Meter, "_run", lambda _, trials: 1e-7 * trials + next(delays_s, 1e-5))
+    assert Meter(Scenario.preset("paper"), 65_536).measure().trials == 65_536
+
+
 def test_throughput_is_the_median_turn_with_an_interval_of_order_statistics(monkeypatch):
     monkeypatch.setattr("raftfast.checks.baselines.throughput._timed", lambda _: 0.5)
     monkeypatch.setattr(Meter, "_run", lambda *_: 0.01)

@@ -82,18 +82,26 @@ class Meter:
         self._config = engine_config(scenario)
         self._worker: Worker | None = None
         self._seed = scenario.seed
-        trials_tried = 1
-        taken_s = self._run(trials_tried)
-        # Try only powers of two, so that similar machines choose the same number of trials.
-        while taken_s < TURN_S / 2 and trials_tried < _TRIALS_MAX:
-            trials_tried *= 2
-            taken_s = self._run(trials_tried)
-        self._trials = trials_tried
-        if trials is not None and trials * taken_s / trials_tried <= TURN_MAX_S:
-            self._trials = trials
+        self._trials, taken_s = self._calibrate()
+        if trials is not None:
+            if trials * taken_s / self._trials > TURN_MAX_S:
+                # One disturbed turn ends a calibration early, and tiny turns are mostly overhead.
+                self._trials, taken_s = self._calibrate()
+            if trials * taken_s / self._trials <= TURN_MAX_S:
+                self._trials = trials
         is_fast = self._trials > 1 or taken_s < TURN_MAX_S
         self._rounds = ROUNDS if is_fast else _ROUNDS_SLOW
         self._ratios: list[float] = []
+
+    def _calibrate(self) -> tuple[int, float]:
+        """Return the number of trials that take about TURN_S, and the seconds that they took."""
+        trials = 1
+        taken_s = self._run(trials)
+        # Try only powers of two, so that similar machines choose the same number of trials.
+        while taken_s < TURN_S / 2 and trials < _TRIALS_MAX:
+            trials *= 2
+            taken_s = self._run(trials)
+        return trials, taken_s
 
     def measure(self, *, afresh: bool = False, is_guarded: bool = True) -> Throughput:
         """Measure again, and return the throughput over all measurements so far.

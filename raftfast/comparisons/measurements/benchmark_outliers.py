@@ -43,7 +43,7 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
     outliers = [f"{time(side.outlier_ms)} for {side.label}" for side in sides if side.outlier_ms]
     if not outliers:
         return []
-    return [f"the means leave out {counted(len(outliers), 'outlier')}: {listed(outliers)}"]
+    return [f"the means leave out {counted(len(outliers), 'outlier')} ({listed(outliers)})"]
 
 
 def _outlier_ms(times: Elections, usual_variance: float) -> float | None:

@@ -134,7 +134,8 @@ def test_only_three_quiet_months_need_no_caveat(monkeypatch):
     assert run_caveats(SpikeRun(0, 3, ("loss",))) == []
     assert "up to 75 needless elections a month" in run_caveats(SpikeRun(0, 0.04, ("loss",)))[0]
     assert "up to 1 needless election a month" in run_caveats(SpikeRun(0, 2.9, ("loss",)))[0]
-    (caveat,) = run_caveats(SpikeRun(1, 3, ("loss",)))
+    assert run_caveats(SpikeRun(1, 3, ("loss",)))[0].endswith("had 1 needless election.")
+    (caveat,) = run_caveats(SpikeRun(1, 3, ("latency spikes",)))
     assert "had 1 needless election, so it may have up to 1.9 a month" in caveat
     (caveat,) = run_caveats(SpikeRun(0, 3, ("spikes",), ("loss",)))
     assert "interpreted" in caveat

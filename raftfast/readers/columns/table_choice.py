@@ -36,8 +36,7 @@ _SUMMARY = re.compile(
     re.IGNORECASE,
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
-_COUNTS = re.compile(r"runs|trials|elections|samples|count", re.IGNORECASE)
-_RUN_NUMBER = re.compile(r"run|trial|#|run #", re.IGNORECASE)
+_COUNTS = re.compile(r"runs|trials|samples|count", re.IGNORECASE)
 _SUMMARY_ROWS = 3
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
@@ -279,15 +278,21 @@ def _check_no_summary(
 ) -> None:
     """Raise InputError if a table of settings or summaries was preferred to a longer one."""
     headings = column.heading.cells if column.heading else []
-    if headings and _RUN_NUMBER.fullmatch(headings[0]):
-        return
-    is_summary = len(table.rows) <= _SUMMARY_ROWS or any(map(_COUNTS.fullmatch, headings))
+    is_short = len(table.rows) <= _SUMMARY_ROWS and not _is_numbered(table)
+    is_summary = is_short or any(map(_COUNTS.fullmatch, headings))
     runs = [other for other in timed if not (other.is_setup or _has_only_statistics(other))]
     longer = [other for other in runs if len(other.rows) > len(table.rows)]
     if is_summary and longer and not (table.file.is_json or wanted.is_latency):
         choices = listed(other.name for other in (*longer, table))
         problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
         raise table.file.fail(problem)
+
+
+def _is_numbered(table: TextTable) -> bool:
+    """Return whether the first column counts the rows, as it does in a table of runs."""
+    labels = [row.cell(0) for row in table.rows]
+    first = int(labels[0]) if labels[1:] and re.fullmatch(r"[0-9]{1,15}", labels[0]) else 1
+    return labels == [str(first + at) for at in range(len(labels))]
 
 
 def _warn_if_ambiguous(

@@ -234,6 +234,7 @@ def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
         "| nodes | election (ms) | heartbeat (ms) |\n|---|---|---|\n| 5 | 150 | 50 |",
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 3,
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
+        "| run | trials | failover_ms |\n|---|---|---|\n| nightly | 6 | 191 |",
     ],
 )
 def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
@@ -244,10 +245,22 @@ def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
 
 
 @pytest.mark.filterwarnings("error")
-def test_a_few_numbered_runs_are_read_beside_a_longer_table_of_other_times(tmp_path):
-    runs = "| run | failover_ms |\n|---|---|\n| 1 | 182 |\n| 2 | 240 |\n| 3 | 201 |"
+@pytest.mark.parametrize(
+    ("heading", "labels"),
+    [
+        ("run", [1]),
+        ("run", [1, 2, 3]),
+        ("iteration", [0, 1, 2]),
+        ("seed", [41, 42]),
+        ("seed", [7, 3, 99, 12, 5, 8]),
+        ("killed node", ["a", "b", "c", "a", "b", "c"]),
+    ],
+)
+def test_a_few_runs_are_read_beside_a_longer_table_of_other_times(tmp_path, heading, labels):
+    rows = [f"| {label} | 1 | {ms} |" for label, ms in zip(labels, TIMES_MS, strict=False)]
+    runs = "\n".join([f"| {heading} | elections | failover_ms |", "|---|---|---|", *rows])
     syncs = "| sample | fsync_ms |\n|---|---|" + "\n| 1 | 2.5 |" * 10
-    assert read(tmp_path, "## Failovers", runs, "## Disk", syncs) == [182, 240, 201]
+    assert read(tmp_path, "## Failovers", runs, "## Disk", syncs) == TIMES_MS[: len(labels)]
 
 
 @pytest.mark.filterwarnings("error")

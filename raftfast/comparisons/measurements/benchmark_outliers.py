@@ -22,12 +22,14 @@ def without_outliers(
     sides: Sequence[Mapping[str, Elections]], files: Iterable[str]
 ) -> list[dict[str, Elections]]:
     """Mark the outliers. A slow round is no outlier if another side has several such rounds."""
-    variances: dict[str, list[float]] = {}
+    spreads: dict[str, list[float]] = {}
     for side in sides:
         for name, times in side.items():
             if split := _longest_and_others(times):
-                variances.setdefault(name, []).append(split[1].variance)
-    usual = {name: median_high(variances[name]) for name in variances}
+                others = split[1]
+                spread = math.sqrt(others.variance) / _scale_ms(times, others)
+                spreads.setdefault(name, []).append(spread)
+    usual = {name: median_high(spreads[name]) for name in spreads}
 
     marked = [dict(side) for side in sides]
     for side, file in zip(marked, files, strict=True):
@@ -46,13 +48,18 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
     return [f"the means leave out {counted(len(outliers), 'outlier')} ({listed(outliers)})"]
 
 
-def _outlier_ms(times: Elections, usual_variance: float) -> float | None:
+def _outlier_ms(times: Elections, usual_spread: float) -> float | None:
     if not (split := _longest_and_others(times)):
         return None
     longest_ms, others = split
-    deviation_ms = math.sqrt(max(others.variance, usual_variance))
+    deviation_ms = max(math.sqrt(others.variance), usual_spread * _scale_ms(times, others))
     limit_ms = max(_FACTOR * others.mean, others.mean + _DEVIATIONS * deviation_ms)
     return longest_ms if 0 < limit_ms < longest_ms else None
+
+
+def _scale_ms(times: Elections, others: SampleMoments) -> float:
+    """Return the fastest round, which differs between versions but ignores slow rounds."""
+    return min(others.mean, *(run.value_ms("min") for run in times.runs)) or 1.0
 
 
 def _longest_and_others(times: Elections) -> tuple[float, SampleMoments] | None:

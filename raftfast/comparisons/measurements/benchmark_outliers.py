@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from statistics import median_high
+from typing import NamedTuple
 
 from raftfast._util.error_messages import listed
 from raftfast._util.wording import counted, time
@@ -18,25 +19,38 @@ _FACTOR = 1.25
 standard deviations."""
 
 
+class _Rounds(NamedTuple):
+    longest_ms: float
+    others: SampleMoments
+    fastest_ms: float
+
+    @property
+    def spread(self) -> float:
+        """The standard deviation, relative to the fastest round, which no slow round changes."""
+        return math.sqrt(self.others.variance) / self.fastest_ms
+
+    def has_outlier(self, usual_spread: float) -> bool:
+        deviation_ms = max(self.spread, usual_spread) * self.fastest_ms
+        limit_ms = max(_FACTOR * self.others.mean, self.others.mean + _DEVIATIONS * deviation_ms)
+        return 0 < limit_ms < self.longest_ms
+
+
 def without_outliers(
     sides: Sequence[Mapping[str, Elections]], files: Iterable[str]
 ) -> list[dict[str, Elections]]:
     """Mark the outliers. A slow round is no outlier if another side has several such rounds."""
-    spreads: dict[str, list[float]] = {}
-    for side in sides:
-        for name, times in side.items():
-            if split := _longest_and_others(times):
-                others = split[1]
-                spread = math.sqrt(others.variance) / _scale_ms(times, others)
-                spreads.setdefault(name, []).append(spread)
-    usual = {name: median_high(spreads[name]) for name in spreads}
-
     marked = [dict(side) for side in sides]
+    by_name: dict[str, list[tuple[dict[str, Elections], str, _Rounds]]] = {}
     for side, file in zip(marked, files, strict=True):
-        for name in side.keys() & usual.keys():
-            if outlier_ms := _outlier_ms(side[name], usual[name]):
+        for name, times in side.items():
+            if rounds := _rounds(times):
+                by_name.setdefault(name, []).append((side, file, rounds))
+    for name, versions in by_name.items():
+        usual_spread = median_high(rounds.spread for _, _, rounds in versions)
+        for side, file, rounds in versions:
+            if rounds.has_outlier(usual_spread):
                 label = f"{name} in {file}" if name else file
-                side[name] = side[name]._replace(outlier_ms=outlier_ms, label=label)
+                side[name] = side[name]._replace(outlier_ms=rounds.longest_ms, label=label)
     return marked
 
 
@@ -48,21 +62,7 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
     return [f"the means leave out {counted(len(outliers), 'outlier')} ({listed(outliers)})"]
 
 
-def _outlier_ms(times: Elections, usual_spread: float) -> float | None:
-    if not (split := _longest_and_others(times)):
-        return None
-    longest_ms, others = split
-    deviation_ms = max(math.sqrt(others.variance), usual_spread * _scale_ms(times, others))
-    limit_ms = max(_FACTOR * others.mean, others.mean + _DEVIATIONS * deviation_ms)
-    return longest_ms if 0 < limit_ms < longest_ms else None
-
-
-def _scale_ms(times: Elections, others: SampleMoments) -> float:
-    """Return the fastest round, which differs between versions but ignores slow rounds."""
-    return min(others.mean, *(run.value_ms("min") for run in times.runs)) or 1.0
-
-
-def _longest_and_others(times: Elections) -> tuple[float, SampleMoments] | None:
+def _rounds(times: Elections) -> _Rounds | None:
     if not times.method.tool or times.method.is_folder or times.failures:
         return None
     moments = times.moments
@@ -70,5 +70,10 @@ def _longest_and_others(times: Elections) -> tuple[float, SampleMoments] | None:
         return None
     longest_ms = times.sample.limit
     if times.method.is_summary:
-        longest_ms = max(min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs)
-    return (longest_ms, moments.without(longest_ms)) if longest_ms < math.inf else None
+        stated_ms = [min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs]
+        longest_ms = max(stated_ms)
+    if longest_ms == math.inf:
+        return None
+    others = moments.without(longest_ms)
+    fastest_ms = min(others.mean, *(run.value_ms("min") for run in times.runs))
+    return _Rounds(longest_ms, others, fastest_ms or 1.0)

@@ -199,14 +199,15 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
 def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
     """Return the rows of a table that lists only numbered runs that have failed."""
     has_failure_title = _FAILED_RUNS.fullmatch(section.title.lower())
-    if not has_failure_title and timed_runs <= {row[0] for row in rows if row}:
-        rows = [row for row in rows if timed_runs.isdisjoint(row[:1])]  # It describes every run.
+    describes_every_run = timed_runs <= {row[0] for row in rows if row}
+    if describes_every_run and not has_failure_title:
+        rows = [row for row in rows if timed_runs.isdisjoint(row[:1])]
     are_runs = has_failure_title or section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #")
     have_failed = all(any(map(FAILURE.search, row[1:])) for row in rows)
     is_labelled = has_failure_title or {"error", "reason"} & set(section.headings[1:2])
     has_no_times = not any(map(_is_trial, rows))
-    is_list = are_runs and (have_failed or (is_labelled and has_no_times))
-    return [" ".join(row) for row in rows] if is_list else []
+    are_failures = have_failed or (is_labelled and has_no_times)
+    return [" ".join(row) for row in rows] if are_runs and are_failures else []
 
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:

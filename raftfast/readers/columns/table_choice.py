@@ -36,7 +36,9 @@ _SUMMARY = re.compile(
     re.IGNORECASE,
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
-_COUNTS = re.compile(r"runs|trials|samples|count", re.IGNORECASE)
+_RUN = re.compile(r"(?:run|trial|iteration|attempt|seed)(?: #)?|#", re.IGNORECASE)
+_RUN_COUNT = re.compile(r"runs|trials", re.IGNORECASE)
+_COUNT = re.compile(r"samples|count", re.IGNORECASE)
 _SUMMARY_ROWS = 3
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
@@ -277,9 +279,7 @@ def _check_no_summary(
     table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
 ) -> None:
     """Raise InputError if a table of settings or summaries was preferred to a longer one."""
-    headings = column.heading.cells if column.heading else []
-    is_short = len(table.rows) <= _SUMMARY_ROWS and not _is_numbered(table)
-    is_summary = is_short or any(map(_COUNTS.fullmatch, headings))
+    is_summary = _is_summary(table, column.heading.cells if column.heading else [])
     runs = [other for other in timed if not (other.is_setup or _has_only_statistics(other))]
     longer = [other for other in runs if len(other.rows) > len(table.rows)]
     if is_summary and longer and not (table.file.is_json or wanted.is_latency):
@@ -288,11 +288,20 @@ def _check_no_summary(
         raise table.file.fail(problem)
 
 
+def _is_summary(table: TextTable, headings: Sequence[str]) -> bool:
+    if any(map(_RUN_COUNT.fullmatch, headings)):
+        return True
+    if any(map(_RUN.fullmatch, headings)) or _is_numbered(table):
+        return False
+    return len(table.rows) <= _SUMMARY_ROWS or any(map(_COUNT.fullmatch, headings))
+
+
 def _is_numbered(table: TextTable) -> bool:
     """Return whether the first column counts the rows, as it does in a table of runs."""
-    labels = [row.cell(0) for row in table.rows]
-    first = int(labels[0]) if labels[1:] and re.fullmatch(r"[0-9]{1,15}", labels[0]) else 1
-    return labels == [str(first + at) for at in range(len(labels))]
+    labels = (re.fullmatch(r"#?([0-9]{1,15})\.?", row.cell(0)) for row in table.rows)
+    numbers = [int(label[1]) for label in labels if label]
+    first = numbers[0] if len(numbers) > 1 else 1  # A single other number may be a setting.
+    return numbers == list(range(first, first + len(table.rows)))
 
 
 def _warn_if_ambiguous(

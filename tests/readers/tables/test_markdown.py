@@ -235,6 +235,7 @@ def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 3,
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
         "| run | trials | failover_ms |\n|---|---|---|\n| nightly | 6 | 191 |",
+        "| system | count | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
     ],
 )
 def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
@@ -250,6 +251,12 @@ def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
     [
         ("run", [1]),
         ("run", [1, 2, 3]),
+        ("run", ["01", "02", "03"]),
+        ("run", ["#1", "#2", "#3"]),
+        ("trial", [1, 2, 4]),
+        ("term", [7, 8, 9]),
+        ("test", ["01", "02", "03"]),
+        ("no.", [1]),
         ("iteration", [0, 1, 2]),
         ("seed", [41, 42]),
         ("seed", [7, 3, 99, 12, 5, 8]),

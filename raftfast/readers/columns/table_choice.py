@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -14,10 +14,13 @@ from raftfast._util.error_messages import listed
 from raftfast.errors import InputError, Notice
 from raftfast.readers.recognition import read_each_table
 from raftfast.readers.tables.cells import (
+    ELECTION_WORD,
     STATISTIC,
     STATISTIC_OR_NAME,
     is_definite_rate,
+    is_number,
     may_be_time,
+    split_words,
 )
 from raftfast.readers.tables.json_tables import LIST, joined_lists
 from raftfast.readers.tables.text_tables import Row, TextTable
@@ -29,6 +32,7 @@ from .headings import (
     has_times,
     is_setting,
     may_hold_elections,
+    names_setting,
 )
 
 _SUMMARY = re.compile(
@@ -36,10 +40,10 @@ _SUMMARY = re.compile(
     re.IGNORECASE,
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
-_RUN = re.compile(r"(?:run|trial|iteration|attempt|seed)(?: #)?|#", re.IGNORECASE)
-_RUN_COUNT = re.compile(r"runs|trials", re.IGNORECASE)
-_COUNT = re.compile(r"samples|count", re.IGNORECASE)
-_SUMMARY_ROWS = 3
+_RUN = re.compile(r"(?:run|trial|iteration|attempt|seed)(?: #)?", re.IGNORECASE)
+_RUN_COUNT = re.compile(r"runs|trials|samples|count", re.IGNORECASE)
+_SUMMARY_ROWS = 5
+_FEW_ROWS = 3
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
@@ -156,11 +160,13 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
             break
     is_selected = len(tables) < len(names)
     timed = [table for table in tables if tables[1:] and has_times(table)]
+    # Choosing a column removes the header row.
+    headings = {table.name: table.rows[0].cells for table in tables if table.rows}
     table, column = _single_choice(
         _candidates(tables, timed, wanted, is_selected=is_selected), wanted
     )
     if not wanted.column:
-        _check_no_summary(table, column, timed, wanted)
+        _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
         table.left_out["table"] += [name for name in names if name != table.name]
@@ -276,24 +282,45 @@ def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
 
 
 def _check_no_summary(
-    table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
+    table: TextTable, timed: Sequence[TextTable], headings: Mapping[str, list[str]], wanted: Wanted
 ) -> None:
     """Raise InputError if a table of settings or summaries was preferred to a longer one."""
-    is_summary = _is_summary(table, column.heading.cells if column.heading else [])
-    runs = [other for other in timed if not (other.is_setup or _has_only_statistics(other))]
-    longer = [other for other in runs if len(other.rows) > len(table.rows)]
-    if is_summary and longer and not (table.file.is_json or wanted.is_latency):
-        choices = listed(other.name for other in (*longer, table))
+    if table.file.is_json or wanted.is_latency:
+        return
+    longer = [other for other in timed if len(other.rows) > len(table.rows)]
+    measured = [other for other in longer if _has_measurements(other)]
+    runs = [other.name for other in measured if _may_summarise(table, other, headings)]
+    if runs:
+        choices = listed([*runs, table.name])
         problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
         raise table.file.fail(problem)
 
 
-def _is_summary(table: TextTable, headings: Sequence[str]) -> bool:
-    if any(map(_RUN_COUNT.fullmatch, headings)):
+def _has_measurements(table: TextTable) -> bool:
+    has_numbers = any(is_number(cell) for row in table.rows for cell in row.cells)
+    return has_numbers and not (table.is_setup or _has_only_statistics(table))
+
+
+def _may_summarise(table: TextTable, longer: TextTable, headings: Mapping[str, list[str]]) -> bool:
+    """Return whether a table may hold the settings or a summary of the runs in a longer table."""
+    first, *others = headings[table.name]
+    if any(map(_RUN_COUNT.fullmatch, others)):
         return True
-    if any(map(_RUN.fullmatch, headings)) or _is_numbered(table):
+    is_numbered_by_run = _RUN.fullmatch(first) and _NUMBER.search(table.rows[0].cell(0))
+    if is_numbered_by_run or len(table.rows) > _SUMMARY_ROWS:
         return False
-    return len(table.rows) <= _SUMMARY_ROWS or any(map(_COUNT.fullmatch, headings))
+    if any(map(names_setting, others)) or _lists_runs(headings[longer.name]):
+        return True
+    # Other durations may be runs, too, or the phases of one failover.
+    is_duration = (may_hold_elections(name, unit_suffices=False) for name in headings[longer.name])
+    may_be_runs = len(table.rows) > _FEW_ROWS or (first != "#" and _is_numbered(table))
+    return any(is_duration) and not may_be_runs
+
+
+def _lists_runs(headings: Sequence[str]) -> bool:
+    if len(headings) == 1 or headings[0] == "#" or _RUN.fullmatch(headings[0]):
+        return True
+    return any(map(ELECTION_WORD.fullmatch, split_words(" ".join(headings))))
 
 
 def _is_numbered(table: TextTable) -> bool:

@@ -236,13 +236,45 @@ def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):
         "| system | runs | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
         "| run | trials | failover_ms |\n|---|---|---|\n| nightly | 6 | 191 |",
         "| system | count | failover_ms |\n|---|---|---|" + "\n| etcd | 6 | 191 |" * 5,
+        "| nodes | seed | election (ms) |\n|---|---|---|\n| 5 | 42 | 150 |",
+        "| run | nodes | election (ms) |\n|---|---|---|\n| nightly | 5 | 150 |",
+        "| # | system | failover_ms |\n|---|---|---|\n| 1 | etcd | 191 |\n| 2 | consul | 260 |",
+        "| node | election (ms) | tick (ms) |\n|---|---|---|\n| 1 | 150 | 5 |\n| 2 | 200 | 5 |",
     ],
 )
-def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
-    parts = "## Setup", short, "## Runs", FAILOVERS.replace("failover_ms", "duration (ms)")
+@pytest.mark.parametrize("headings", ["run | duration (ms)", "killed node | duration (ms)"])
+def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short, headings):
+    parts = "## Setup", short, "## Runs", "\n".join([f"| {headings} |", "|---|---|", *ROWS])
     with pytest.raises(InputError, match="choose one with --column: Runs, Setup"):
         read(tmp_path, *parts)
     assert read(tmp_path, *parts, column="Runs") == TIMES_MS
+
+
+@pytest.mark.parametrize("headings", ["run | gap (ms)", "# | ms", "node | downtime (ms)", "gap_ms"])
+def test_five_rows_do_not_win_over_a_table_whose_headings_show_runs(tmp_path, headings):
+    summary = "| system | failover_ms |\n|---|---|" + "\n| etcd | 191 |" * 5
+    rows = ROWS if "|" in headings else [f"| {time_ms} |" for time_ms in TIMES_MS]
+    runs = "\n".join([f"| {headings} |", "|---" * (1 + headings.count("|")) + "|", *rows])
+    with pytest.raises(InputError, match="choose one with --column: Runs, Summary"):
+        read(tmp_path, "## Summary", summary, "## Runs", runs)
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    ("count", "headings", "row"),
+    [
+        (1, "sample | fsync_ms", "1 | 2.5"),
+        (3, "clients | p99 (ms)", "8 | 12.5"),
+        (1, "time | event", "12:00:01 | vote"),
+        (4, "step | duration (ms)", "vote | 31"),
+        (6, "run | fsync_ms", "1 | 2.5"),
+    ],
+)
+def test_unnumbered_failovers_are_read_beside_other_times(tmp_path, count, headings, row):
+    rows = [f"| n1 | {time_ms} |" for time_ms in TIMES_MS[:count]]
+    runs = "\n".join(["| killed node | failover_ms |", "|---|---|", *rows])
+    other = f"| {headings} |\n|---|---|" + f"\n| {row} |" * 10
+    assert read(tmp_path, "## Failovers", runs, "## Other", other) == TIMES_MS[:count]
 
 
 @pytest.mark.filterwarnings("error")
@@ -261,13 +293,14 @@ def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short):
         ("seed", [41, 42]),
         ("seed", [7, 3, 99, 12, 5, 8]),
         ("killed node", ["a", "b", "c", "a", "b", "c"]),
+        ("Runs", [1, 2, 3, 4, 5, 6]),
     ],
 )
 def test_a_few_runs_are_read_beside_a_longer_table_of_other_times(tmp_path, heading, labels):
     rows = [f"| {label} | 1 | {ms} |" for label, ms in zip(labels, TIMES_MS, strict=False)]
     runs = "\n".join([f"| {heading} | elections | failover_ms |", "|---|---|---|", *rows])
-    syncs = "| sample | fsync_ms |\n|---|---|" + "\n| 1 | 2.5 |" * 10
-    assert read(tmp_path, "## Failovers", runs, "## Disk", syncs) == TIMES_MS[: len(labels)]
+    steps = "| step | duration (ms) |\n|---|---|" + "\n| vote | 2.5 |" * 10
+    assert read(tmp_path, "## Failovers", runs, "## Steps", steps) == TIMES_MS[: len(labels)]
 
 
 @pytest.mark.filterwarnings("error")

@@ -20,17 +20,18 @@ standard deviations."""
 
 
 class _Rounds(NamedTuple):
+    """The round that may be an outlier, or 0 if there are too few rounds, and the other rounds."""
+
     longest_ms: float
     others: SampleMoments
-    fastest_ms: float
 
     @property
     def spread(self) -> float:
-        """The standard deviation, relative to the fastest round, which no slow round changes."""
-        return math.sqrt(self.others.variance) / self.fastest_ms
+        """The standard deviation relative to the mean, because versions differ in speed."""
+        return math.sqrt(self.others.variance) / (self.others.mean or 1.0)
 
     def has_outlier(self, usual_spread: float) -> bool:
-        deviation_ms = max(self.spread, usual_spread) * self.fastest_ms
+        deviation_ms = max(self.spread, usual_spread) * self.others.mean
         limit_ms = max(_FACTOR * self.others.mean, self.others.mean + _DEVIATIONS * deviation_ms)
         return 0 < limit_ms < self.longest_ms
 
@@ -66,14 +67,15 @@ def _rounds(times: Elections) -> _Rounds | None:
     if not times.method.tool or times.method.is_folder or times.failures:
         return None
     moments = times.moments
-    if moments is None or moments.size < _ROUNDS_MIN:
+    if moments is None or moments.size < 2:
         return None
+    if moments.size < _ROUNDS_MIN:
+        # This side keeps a slow round, so its spread must keep that round on other sides, too.
+        return _Rounds(0.0, moments)
     longest_ms = times.sample.limit
     if times.method.is_summary:
         stated_ms = [min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs]
         longest_ms = max(stated_ms)
     if longest_ms == math.inf:
         return None
-    others = moments.without(longest_ms)
-    fastest_ms = min(others.mean, *(run.value_ms("min") for run in times.runs))
-    return _Rounds(longest_ms, others, fastest_ms or 1.0)
+    return _Rounds(longest_ms, moments.without(longest_ms))

@@ -15,7 +15,6 @@ from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.specs.axes import BASE_KEYS
-from raftfast.sweeps.specs.grid import Grid
 
 MISSING = -1
 """The placeholder point number for a point with no result."""
@@ -101,7 +100,7 @@ class GridColumn:
         Points at which the column means nothing count as filtered out. If the column has no
         intervals, `low` and `high` equal `value`. Raises InputError if the column is not numeric.
         """
-        grid = Grid(result.spec.parts.axes, result.spec.parts.excludes, None)
+        grid = result.spec._grid
         total = grid.total + len(result.spec.parts.points)
         places = np.append(grid.combinations, np.arange(grid.total, total))
         with result.unchanging():

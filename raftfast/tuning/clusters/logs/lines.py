@@ -121,14 +121,14 @@ def _entries_in_json(
             return
         for part in value.values():
             yield from _entries_in_json(part, time, writer, clock, depth + 1)
-    elif isinstance(value, list):
+    elif isinstance(value, list) and value:
         if _are_named_fields(value):
             # CloudWatch writes the fields of a message as a list.
             value = [{str(part["field"]): part.get("value") for part in value}]
         elif _are_bytes(value):
             # The journal stores a message with control characters as a list of byte values.
             value = [bytes(value).decode(errors="replace")]
-        elif value and isinstance(value[0], str):  # Loki stores pairs of a time and a line.
+        elif isinstance(value[0], str):  # Loki stores pairs of a time and a line.
             time = unix_time(value[0]) or time
         for part in value:
             yield from _entries_in_json(part, time, writer, clock, depth + 1)
@@ -150,14 +150,10 @@ def _is_bare(name: str, value: Any) -> bool:
 
 
 def _are_named_fields(parts: list[Any]) -> bool:
-    if not parts:
-        return False
     return all(isinstance(part, dict) and "field" in part for part in parts)
 
 
 def _are_bytes(parts: list[Any]) -> bool:
-    if not parts:
-        return False
     return all(isinstance(part, int) and 0 <= part < 256 for part in parts)
 
 

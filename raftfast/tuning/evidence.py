@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from .clusters.cluster_data import ClusterData, changes, needless
+from .clusters.cluster_data import ClusterData, Election, changes, needless
 from .clusters.metrics.member_series import Spans
 from .decision import Evidence, Reason
 from .findings import incidents
@@ -18,13 +18,7 @@ _COINCIDENCE_S = 60
 def election_evidence(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
     """Return the evidence about needless elections at the given or the current timeout."""
     timeout_ms = timeout_ms or data.election_ms or math.inf
-    # Ignore elections that happened with a shorter timeout. For the current timeout, only the
-    # lengths of their stalls matter.
-    counted = [
-        election
-        for election in data.elections
-        if election.timeout_ms >= timeout_ms or not data.timeout_changed
-    ]
+    counted = _counted_elections(data, timeout_ms)
     explained, unexplained = needless(counted)
     if not data.timeout_changed:
         unexplained += data.undated_changes
@@ -54,6 +48,13 @@ def election_evidence(data: ClusterData, timeout_ms: float | None = None) -> Evi
     )
 
 
+def _counted_elections(data: ClusterData, timeout_ms: float) -> Sequence[Election]:
+    """Leave out the elections with a shorter timeout. Only the lengths of their stalls matter."""
+    if not data.timeout_changed:
+        return data.elections
+    return [election for election in data.elections if election.timeout_ms >= timeout_ms]
+
+
 def survived_ms(data: ClusterData, above_ms: float) -> list[float]:
     """Return the lengths of the stalls of over `above_ms` that caused no election."""
     if data.hides_elections or data.timeout_changed or data.stalls_from != "logs":
@@ -74,12 +75,8 @@ def survived_ms(data: ClusterData, above_ms: float) -> list[float]:
 
 def long_stalls_s(data: ClusterData, timeout_ms: float) -> list[float]:
     """Return the Unix times at which stalls caused an election, or could have with this timeout."""
-    caused = (election for election in data.elections if election.cause == "stall")
-    times_s = [
-        election.at_s
-        for election in caused
-        if election.timeout_ms >= timeout_ms or not data.timeout_changed
-    ]
+    counted = _counted_elections(data, timeout_ms)
+    times_s = [election.at_s for election in counted if election.cause == "stall"]
     if data.stalls_from == "logs":  # Metrics do not show when the long stalls were.
         times_s += [
             stall.end_s for stall in data.stalls if stall.paused_ms(data.interval_ms) > timeout_ms

@@ -79,7 +79,7 @@ _UNNAMED = "leader"
 class EtcdSummary:
     """Combines the logs, metrics and pings of one etcd cluster.
 
-    `current_settings` is the `current_settings` argument of `read_cluster`, `system` is the preset
+    `current_settings` is the `present` argument of `read_cluster`, `system` is the preset
     of a program that embeds etcd, and `disk` holds the syncs that fio measured.
     """
 

@@ -18,7 +18,7 @@ from raftfast._util.wording import joined, plural
 from raftfast.checks import thresholds
 from raftfast.checks.baselines import git
 from raftfast.checks.baselines.baseline import ReadTimes
-from raftfast.checks.checklist import Checklist
+from raftfast.checks.checklist import DEFAULT_FILE, Checklist
 from raftfast.comparisons.elections import Elections
 from raftfast.comparisons.measurements.benchmark_origins import origin_notes
 from raftfast.comparisons.measurements.benchmark_outliers import without_outliers
@@ -32,8 +32,6 @@ from .result import History, Trend, Version
 from .stored_runs import in_numeric_order, stored_runs
 from .tracked_metrics import trends
 from .versions import of_file, versions_in_git
-
-DEFAULT_CHECK_FILE = "raftfast.toml"
 
 
 @naming_arguments()
@@ -129,7 +127,7 @@ def _checklist(checks: FilePath | None, first_name: str, latest: Version) -> Che
     if checks is not None:
         return Checklist.load(checks, is_measured=True)
     candidates = (
-        os.path.join(folder, DEFAULT_CHECK_FILE) for folder in (os.path.dirname(first_name), "")
+        os.path.join(folder, DEFAULT_FILE) for folder in (os.path.dirname(first_name), "")
     )
     path = next(filter(os.path.isfile, candidates), None)
     if path is None:

@@ -236,5 +236,5 @@ def test_the_suggested_trials_suffice_for_the_easier_of_difference_and_equality(
 
 
 def test_a_detectable_rise_is_measured_by_the_lower_end():
-    assert detectable(10, (8, 15), 1.5) == pytest.approx(2 * (1.5 + 0.8416 / 1.96), rel=1e-4)
-    assert detectable(10, (10, 15)) is detectable(10, (None, 15)) is None
+    assert detectable(10, 8, 1.5) == pytest.approx(2 * (1.5 + 0.8416 / 1.96), rel=1e-4)
+    assert detectable(10, 10, 1.0) == 0

@@ -32,20 +32,18 @@ def document(report: CheckRun) -> bytes:
             _add_run(suite, part)
         for result in part.results:
             _add_result(suite, result)
-        _count(suite)
     for name in report.missing:
         suite = ElementTree.SubElement(root, "testsuite", name=_text(name))
         kind = "skipped" if report.may_miss else "error"
         _add_outcome(_case(suite, name, "measured"), kind, "in the baseline, but not measured")
-        _count(suite)
     if report.is_mixed:
         suite = ElementTree.SubElement(root, "testsuite", name="origin")
         message = _text("; ".join(report.origins))
         _add_outcome(_case(suite, "origin", "one commit and processor"), "error", message)
-        _count(suite)
     if gaps := report.failing_gaps:
         suite = ElementTree.SubElement(root, "testsuite", name="strict")
         _add_outcome(_case(suite, "strict", "complete"), "error", _text("; ".join(gaps)))
+    for suite in root:
         _count(suite)
     _count(root)
     del root.attrib["skipped"]  # The schema of Jenkins's xUnit plugin allows it only for a suite.

@@ -41,9 +41,7 @@ def _usual_count(fault: Event, scenario: Simulated) -> int:
 
 def _moments_ms(event: Event) -> tuple[float, float]:
     """Return the earliest and the latest time of an event."""
-    if isinstance(event.at_ms, tuple):
-        return event.at_ms
-    return (0.0, math.inf) if event.at_ms is None else (event.at_ms, event.at_ms)
+    return event.at_ms or (0.0, math.inf)
 
 
 def _span_ms(fault: Event, events: Sequence[Event]) -> tuple[float, float]:

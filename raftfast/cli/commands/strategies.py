@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING
 
@@ -48,6 +48,9 @@ _CUSTOM_STRATEGY_HELP = (
 )
 _VERBOSE_HINT = "For the timers and voting rules of real systems, add --verbose."
 _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
+
+_Description = tuple[str, str, list[tuple[str, str]], str]
+"""The name of a strategy or a rule, what it does, its titled details, and its TOML text."""
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
@@ -146,24 +149,22 @@ def _named_details(strategy: NamedStrategy) -> list[tuple[str, str]]:
     return [*flaw, ("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
 
 
+def _descriptions(named: Named, entries: Sequence[CatalogEntry]) -> Iterator[_Description]:
+    for name, strategy in named.items():
+        what = _strip_backticks(strategy.what)
+        yield f"--strategy {name}", what, _named_details(strategy), _selection(name)
+    for entry in entries:
+        yield entry.name, entry.what, _details(entry), entry.toml
+
+
 def _sections(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
     """Return a section for each named strategy and each rule."""
     items: list[Item] = []
-    for name, strategy in named.items():
-        details = _named_details(strategy)
-        items += _section(
-            f"--strategy {name}", _strip_backticks(strategy.what), details, _selection(name)
-        )
-    for entry in entries:
-        items += _section(entry.name, entry.what, _details(entry), entry.toml)
-    return items
-
-
-def _section(name: str, what: str, details: Sequence[tuple[str, str]], toml: str) -> list[Item]:
-    items: list[Item] = [Heading(CodeText(name)), what]
-    for title, text in details:
-        items += [Heading(title, 3), text]
-    items.append(Lines(toml.strip().splitlines(), "toml"))
+    for name, what, details, toml in _descriptions(named, entries):
+        items += [Heading(CodeText(name)), what]
+        for title, text in details:
+            items += [Heading(title, 3), text]
+        items.append(Lines(toml.strip().splitlines(), "toml"))
     return items
 
 
@@ -238,19 +239,12 @@ def _costs(entry: CatalogEntry) -> str:
 
 def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
     """Return each strategy and each rule as lines of a scenario file, described in comments."""
-    sections = []
-    for name, strategy in named.items():
-        title = f"--strategy {name}: {_strip_backticks(strategy.what)}"
-        sections.append((title, _named_details(strategy), _selection(name)))
-    for entry in entries:
-        sections.append((f"{entry.name}: {entry.what}", _details(entry), entry.toml))
-
     lines: list[str] = []
-    for title, details, toml in sections:
+    for name, what, details, toml in _descriptions(named, entries):
         if lines:
             lines.append("")
         paragraphs = [f"{heading}: {text}" for heading, text in details]
-        for paragraph in [title, *paragraphs]:
+        for paragraph in [f"{name}: {what}", *paragraphs]:
             lines += [f"# {line}" for line in wrap(paragraph, WIDTH - 2)]
         lines += toml.strip().splitlines()
     return Lines(lines, indent=0)

@@ -47,7 +47,7 @@ class CatalogEntry(NamedTuple):
 
     @property
     def words(self) -> tuple[str, ...]:
-        """The names by which `find` can look up the entry.
+        """The names by which `find_all` can look up the entry.
 
         The names are the full key, the key without its table, the value, and KEY=VALUE.
         """
@@ -86,37 +86,28 @@ def costs() -> dict[str, dict[str, tuple[float, float]]]:
     return by_situation
 
 
-def find(name: str) -> tuple[CatalogEntry, ...]:
-    """Return all catalogue entries whose `CatalogEntry.words` include this name.
+def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
+    """Return the named strategy with this name, and the entries whose `words` include the name.
 
-    Spaces, quotation marks and case are ignored. Raises InputError if no entry matches.
+    Spaces, quotation marks and case are ignored. If `name` is None, everything matches. Raises
+    InputError if nothing matches.
     """
     catalog = entries()
-    if matching := _matching(catalog, _normalised(name)):
-        return matching
+    if name is None:
+        return all_strategies(), catalog
+    wanted = _normalised(name)
+    matching = tuple(entry for entry in catalog if wanted in map(_normalised, entry.words))
+    if wanted in all_strategies():
+        return {wanted: all_strategies()[wanted]}, matching
+    if matching:
+        return {}, matching
+
     keys = ", ".join(dict.fromkeys(entry.key for entry in catalog))
     names = list(all_strategies())
     for entry in catalog:
         names += entry.words
     advice = hint(name, names, f"names: {', '.join(all_strategies())}; keys: {keys}")
     raise Origin("strategies").wrong(name, f"unknown strategy; {advice}")
-
-
-def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
-    """Return the named strategies and the catalogue entries that match a name.
-
-    If `name` is None, everything matches. Raises InputError if nothing matches.
-    """
-    if name is None:
-        return all_strategies(), entries()
-    wanted = _normalised(name)
-    if wanted not in all_strategies():
-        return {}, find(name)
-    return {wanted: all_strategies()[wanted]}, _matching(entries(), wanted)
-
-
-def _matching(catalog: tuple[CatalogEntry, ...], wanted: str) -> tuple[CatalogEntry, ...]:
-    return tuple(entry for entry in catalog if wanted in map(_normalised, entry.words))
 
 
 def _normalised(text: str) -> str:

@@ -106,7 +106,8 @@ def test_every_timer_policy_has_an_entry() -> None:
     ],
 )
 def test_catalog_entries_are_found_by_name(name: str, expected: list[str]) -> None:
-    assert [entry.name for entry in strategy_catalog.find(name)] == expected
+    _, entries = strategy_catalog.find_all(name)
+    assert [entry.name for entry in entries] == expected
 
 
 @pytest.mark.parametrize(
@@ -122,7 +123,7 @@ def test_catalog_entries_are_found_by_name(name: str, expected: list[str]) -> No
 )
 def test_an_unknown_name_is_rejected(name: str, message: str) -> None:
     with pytest.raises(InputError) as caught:
-        strategy_catalog.find(name)
+        strategy_catalog.find_all(name)
     assert message in str(caught.value)
 
 

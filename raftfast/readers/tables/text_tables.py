@@ -122,12 +122,10 @@ class TextTable:
         )
         return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
 
-    def report_ambiguity(
-        self, problem: str, is_error: bool = False, line: int | None = None
-    ) -> None:
+    def report_ambiguity(self, problem: str, is_error: bool = False) -> None:
         """Raise InputError if `is_error`, and otherwise keep the problem for `warn`."""
         if is_error:
-            raise self.file.fail(problem, line)
+            raise self.file.fail(problem)
         self.ambiguities.append(problem)
 
     def warn(self) -> None:

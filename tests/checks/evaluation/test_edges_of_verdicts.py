@@ -10,7 +10,7 @@ import pytest
 import raftfast
 from raftfast.comparisons.elections import further_columns
 from raftfast.comparisons.failovers import Failover
-from raftfast.readers.method import Method
+from raftfast.readers.method import INCIDENTS, LATER_TIMES, Method
 from raftfast.statistics.breaches import Limit, mean_p_value
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.summary import Ordered
@@ -53,6 +53,16 @@ def test_no_rate_of_incidents_can_be_checked_against_a_baseline_that_always_had_
     always = replace(variant("any"), failovers=[Failover(300 + i, unplanned=1) for i in range(50)])
     rows = raftfast.check(measured=always, against=always).rows()
     assert [row["status"] for row in rows if row["metric"] == "rate.unplanned"] == ["unchecked"]
+
+
+@pytest.mark.parametrize("column", [*INCIDENTS, *LATER_TIMES])
+def test_an_absolute_threshold_needs_its_column_only_in_the_new_file(column):
+    Path("old.csv").write_text("election_ms\n" + "".join(f"{200 + i}\n" for i in range(40)))
+    head = f"# raftfast measure 0.17.0\n# servers: 3\n# fault: kill\nelection_ms,{column}\n"
+    Path("new.csv").write_text(head + "".join(f"{200 + i},{300 + i}\n" for i in range(40)))
+    metric = f"rate.{column}" if column in INCIDENTS else f"{column}.mean"
+    verdict = raftfast.check(measured="new.csv", against="old.csv", thresholds={metric: "<= 0.1"})
+    assert [row["status"] for row in verdict.rows() if row["metric"] == metric] == ["breached"]
 
 
 @pytest.mark.slow

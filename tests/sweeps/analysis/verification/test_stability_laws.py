@@ -99,6 +99,13 @@ def test_all_commands_count_a_slow_disk_alike(preset, rough_rates):
     assert tuned.cluster.scenario.scenario.writes_per_s == 0.1
 
 
+@pytest.mark.parametrize("key", ["event.every_ms=1000", 'event=[{do="crash",who=0,at_ms=1}]'])
+def test_tune_says_that_it_leaves_out_events_beside_logs(tmp_path, rough_rates, key):
+    done = run_command("tune", "--demo", "-p", key, cwd=tmp_path)
+    assert done.returncode == 0
+    assert "Your events are left out" in " ".join(done.stdout.split())
+
+
 def test_tune_does_not_add_slow_writes_to_observed_stalls(tmp_path, rough_rates):
     disk = ["-p", "persist_ms={p50=5,p99=100}", "-p", "writes_per_s=100"]
     done = run_command("tune", "--demo", *disk, "--save", "saved.toml", cwd=tmp_path)

@@ -106,11 +106,6 @@ class ConfigurationNames:
         values = self.recommendation.condition_at(column)
         return " / ".join(text(values[key], key=key) for key in self.conditions)
 
-    def condition(self, column: int) -> str:
-        """Return a phrase such as "site-loss" or "latency_ms = 50"."""
-        values = self.recommendation.condition_at(column)
-        return condition_text({key: values[key] for key in self.conditions})
-
     def within(self, column: int, keys: list[str] | None = None) -> str:
         """Return a phrase such as " under site-loss", or "" if there is no key to name."""
         keys = self.conditions if keys is None else keys

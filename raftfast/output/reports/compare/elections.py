@@ -157,9 +157,7 @@ class FilesReport(Report):
         self.terms = _terms([side.measured for side in compared.sides])
         rows = {pair.name: sorted(pair.rows, key=_sort_key) for pair in compared.pairs}
         self.first, *self.others = (
-            Measured(side.name, side.measured, rows.get(side.name, ()))
-            for side in compared.sides
-            if side.times is not None
+            Measured(side.name, side.measured, rows.get(side.name, ())) for side in compared.sides
         )
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:

@@ -72,13 +72,12 @@ def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Seque
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
-    first, *notes = sentences(ranking, suggested)
     header, *rows = _relative_rows(ranking) if _is_relative(ranking) else _rows(ranking)
     last = len(header) - 1
     width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
     gap = 2 if width + 2 * last <= WIDTH else 1
     table = Table(header, rows, (0, last - 1, last), gap=gap)
-    return [[Strong(first)], [table], notes]
+    return [[Strong(largest_effect(ranking))], [table], _notes(ranking, suggested)]
 
 
 def has_intervals(ranking: Importance) -> bool:
@@ -106,11 +105,10 @@ def largest_effect(ranking: Importance) -> str:
     return f"{subject} {how} on {ranking.by}."
 
 
-def sentences(ranking: Importance, suggested: Collection[str] = ()) -> list[str]:
-    """Return sentences on the most important key, the negligible keys, the strongest interaction,
-    and the points that were left out."""
+def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
+    """Return sentences on the negligible keys, the strongest interaction and the omitted points."""
     measured = [effect for effect in ranking.effects if effect.difference is not None]
-    notes = [largest_effect(ranking)]
+    notes = []
     top = _clearest_effect(ranking)
     negligible = [
         _names(effect.best)
@@ -249,8 +247,7 @@ def _full_values(values: Mapping[str, Any]) -> str:
     return "/".join(as_typed(key, value) for key, value in values.items())
 
 
-def _number(by: str, value: float | None) -> str:
-    assert value is not None
+def _number(by: str, value: float) -> str:
     if is_rate(by):
         return f"{number(100 * value)} percentage points"
     return f"{number(value)}{' ms' if Metric.of(by).is_time else ''}"

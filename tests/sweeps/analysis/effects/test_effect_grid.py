@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from raftfast.output.reports.sweep.importance import sentences
+from raftfast.output.reports.sweep.importance import _notes
 from raftfast.statistics.effects import Levels, levels_in_grid
 from raftfast.sweeps.analysis.effects.effect_grid import EffectGrid
 from raftfast.sweeps.analysis.importance import Importance, _effects_marked_negligible
@@ -123,7 +123,7 @@ def test_a_key_with_a_clear_large_effect_at_one_point_is_not_negligible(
     deviations[3, 1, 2, place - 1] = np.nan
     effects = marked_effects(deviations, error)
     assert effects[-1].negligible != matters
-    text = " ".join(sentences(Importance("messages.mean", effects, [], 0, 0)))
+    text = " ".join(_notes(Importance("messages.mean", effects, [], 0, 0), suggested=()))
     assert ("you can ignore" in text) != matters
     assert ("depends on the other keys" in text) == matters
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-if TYPE_CHECKING:
-    import numpy as np
-    from numpy.typing import NDArray
+import numpy as np
+from numpy.typing import NDArray
 
 
 class ConstantColumns(NamedTuple):
@@ -39,8 +38,6 @@ class SparseColumn:
         self._values = values.take(rows)
 
     def __getitem__(self, part: slice) -> NDArray[Any]:
-        import numpy as np
-
         values = np.full(self._size, self._usual, self.dtype)
         values[self._rows] = self._values
         return values[part]

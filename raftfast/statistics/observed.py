@@ -20,7 +20,7 @@ from . import uncensored
 from .estimate import Estimate, between, share
 from .intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
 from .metric import Metric
-from .summary import Ordered, moments, order, summarise_complete, wilson
+from .summary import Ordered, moments, order, wilson
 
 Moments = tuple[float, float | None]
 """A mean, and the standard deviation if there are several values."""
@@ -181,7 +181,7 @@ class Observed:
         "restricted_mean", and "at_least" with the bounds of the unknown statistics.
         """
         if not self.bounds.size:
-            return summarise_complete(self.exact, self.event, self.known[0], percentiles)
+            return uncensored.entry(self._uncensored_row(percentiles), percentiles)
         estimates = {
             name: self._statistic(name) for name in ("mean", "sd", "restricted_mean", "min")
         }
@@ -201,6 +201,19 @@ class Observed:
             "ci95": {"mean": None, **intervals},
             "at_least": at_least,
         }
+
+    def _uncensored_row(self, percentiles: Mapping[str, float]) -> list[float]:
+        """Return the `uncensored.statistics` of a sample that has only exact values."""
+        exact = self.exact
+        if not exact.size:
+            return uncensored.empty_statistics(percentiles)
+        counts = None if exact.cumulative is None else exact.value_counts()[1]
+        mean, sd = self.known[0] or moments(exact.values, counts)
+        means, sds, events = np.array([[mean], [sd], [self.event]], dtype=np.float64)
+        sizes = np.array([exact.size])
+        table = uncensored.statistics(sizes, means, sds, exact.pick, events, percentiles)
+        row: list[float] = table[0].tolist()
+        return row
 
 
 def observed(values: Floats, is_bound: Bools | None = None, event: float = math.nan) -> Observed:

@@ -17,6 +17,7 @@ from raftfast.readers.tables.cells import (
     ELECTION_WORD,
     STATISTIC,
     STATISTIC_OR_NAME,
+    TIME_WORDS,
     is_definite_rate,
     is_number,
     may_be_time,
@@ -41,6 +42,7 @@ _SUMMARY = re.compile(
 )
 _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
 _RUN = re.compile(r"(?:run|trial|iteration|attempt|seed)(?: #)?", re.IGNORECASE)
+_RUN_NUMBER = re.compile(r"(?:#|run |trial )?([0-9]{1,15})\.?", re.IGNORECASE)
 _RUN_COUNT = re.compile(r"runs|trials|samples|count", re.IGNORECASE)
 _SUMMARY_ROWS = 5
 _FEW_ROWS = 3
@@ -303,29 +305,34 @@ def _has_measurements(table: TextTable) -> bool:
 
 def _may_summarise(table: TextTable, longer: TextTable, headings: Mapping[str, list[str]]) -> bool:
     """Return whether a table may hold the settings or a summary of the runs in a longer table."""
-    first, *others = headings[table.name]
+    _, *others = headings[table.name]
     if any(map(_RUN_COUNT.fullmatch, others)):
         return True
-    is_numbered_by_run = _RUN.fullmatch(first) and _NUMBER.search(table.rows[0].cell(0))
-    if is_numbered_by_run or len(table.rows) > _SUMMARY_ROWS:
+    if _counts_runs(table, headings[table.name]):
         return False
-    if any(map(names_setting, others)) or _lists_runs(headings[longer.name]):
+    if len(table.rows) == 1:
         return True
+    names = [name for name in headings[longer.name] if not names_setting(name)]
+    words = split_words(" ".join(names))
+    first = headings[longer.name][0]
+    if first == "#" or _RUN.fullmatch(first) or any(map(ELECTION_WORD.fullmatch, words)):
+        return len(table.rows) <= _SUMMARY_ROWS
     # Other durations may be runs, too, or the phases of one failover.
-    is_duration = (may_hold_elections(name, unit_suffices=False) for name in headings[longer.name])
-    may_be_runs = len(table.rows) > _FEW_ROWS or (first != "#" and _is_numbered(table))
-    return any(is_duration) and not may_be_runs
+    may_list_runs = longer.width == 1 or not TIME_WORDS.isdisjoint(words)
+    return len(table.rows) <= _FEW_ROWS and (may_list_runs or any(map(names_setting, others)))
 
 
-def _lists_runs(headings: Sequence[str]) -> bool:
-    if len(headings) == 1 or headings[0] == "#" or _RUN.fullmatch(headings[0]):
-        return True
-    return any(map(ELECTION_WORD.fullmatch, split_words(" ".join(headings))))
+def _counts_runs(table: TextTable, headings: Sequence[str]) -> bool:
+    """Return whether a column numbers the runs. In a single row, a later one may be a setting."""
+    for at, name in enumerate(headings if table.rows[1:] else headings[:1]):
+        if _RUN.fullmatch(name) and _NUMBER.search(table.rows[0].cell(at)):
+            return True
+    return _is_numbered(table) and headings[0].lower() not in ("#", "node", "nodes")
 
 
 def _is_numbered(table: TextTable) -> bool:
     """Return whether the first column counts the rows, as it does in a table of runs."""
-    labels = (re.fullmatch(r"#?([0-9]{1,15})\.?", row.cell(0)) for row in table.rows)
+    labels = (_RUN_NUMBER.fullmatch(row.cell(0)) for row in table.rows)
     numbers = [int(label[1]) for label in labels if label]
     first = numbers[0] if len(numbers) > 1 else 1  # A single other number may be a setting.
     return numbers == list(range(first, first + len(table.rows)))

@@ -250,23 +250,54 @@ def test_settings_and_summaries_never_win_over_the_runs(tmp_path, short, heading
     assert read(tmp_path, *parts, column="Runs") == TIMES_MS
 
 
-@pytest.mark.parametrize("headings", ["run | gap (ms)", "# | ms", "node | downtime (ms)", "gap_ms"])
+@pytest.mark.parametrize("headings", ["run | gap (ms)", "# | ms", "node | downtime (ms)"])
 def test_five_rows_do_not_win_over_a_table_whose_headings_show_runs(tmp_path, headings):
     summary = "| system | failover_ms |\n|---|---|" + "\n| etcd | 191 |" * 5
-    rows = ROWS if "|" in headings else [f"| {time_ms} |" for time_ms in TIMES_MS]
-    runs = "\n".join([f"| {headings} |", "|---" * (1 + headings.count("|")) + "|", *rows])
+    runs = "\n".join([f"| {headings} |", "|---|---|", *ROWS])
+    with pytest.raises(InputError, match="choose one with --column: Runs, Summary"):
+        read(tmp_path, "## Summary", summary, "## Runs", runs)
+
+
+@pytest.mark.parametrize(
+    ("count", "runs"),
+    [
+        (1, "| round | gap (ms) |\n|---|---|\n" + "\n".join(ROWS)),
+        (3, "| test | latency (ms) |\n|---|---|\n" + "\n".join(ROWS)),
+        (3, "| gap_ms |\n|---|" + "".join(f"\n| {time_ms} |" for time_ms in TIMES_MS)),
+    ],
+)
+def test_fewer_rows_do_not_win_over_a_table_that_may_list_runs(tmp_path, count, runs):
+    summary = "| system | failover_ms |\n|---|---|" + "\n| etcd | 191 |" * count
     with pytest.raises(InputError, match="choose one with --column: Runs, Summary"):
         read(tmp_path, "## Summary", summary, "## Runs", runs)
 
 
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize(
+    ("headings", "cells"),
+    [
+        ("round | heartbeat (ms)", "{} | 50"),
+        ("test | leader", "Run {} | n1"),
+        ("system | run", "etcd | {}"),
+    ],
+)
+@pytest.mark.parametrize("count", [3, 5])
+def test_numbered_failovers_are_read_beside_other_runs(tmp_path, headings, cells, count):
+    rows = [f"| {cells.format(run)} | {ms} |" for run, ms in enumerate(TIMES_MS[:count], 1)]
+    runs = "\n".join([f"| {headings} | failover_ms |", "|---|---|---|", *rows])
+    syncs = "| run | fsync_ms |\n|---|---|" + "\n| 1 | 2.5 |" * 10
+    assert read(tmp_path, "## Failovers", runs, "## Disk", syncs) == TIMES_MS[:count]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
     ("count", "headings", "row"),
     [
-        (1, "sample | fsync_ms", "1 | 2.5"),
+        (2, "sample | fsync_ms", "1 | 2.5"),
         (3, "clients | p99 (ms)", "8 | 12.5"),
         (1, "time | event", "12:00:01 | vote"),
         (4, "step | duration (ms)", "vote | 31"),
+        (5, "node | election timeout (ms)", "n1 | 150"),
         (6, "run | fsync_ms", "1 | 2.5"),
     ],
 )

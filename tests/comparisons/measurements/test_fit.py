@@ -15,8 +15,8 @@ from raftfast import InputError
 from raftfast.comparisons.elections import elections
 from raftfast.comparisons.measurements.fit import QUANTILES, compare_measured, read_measured
 from raftfast.output.reports.compare.fit import findings
+from raftfast.statistics.intervals import PERCENTILES
 from raftfast.statistics.quantiles import quantile_difference
-from raftfast.statistics.summary import PERCENTILES
 from tests.support.plain_summary import summarise
 
 

@@ -323,10 +323,11 @@ def _may_summarise(table: TextTable, longer: TextTable, headings: Mapping[str, l
 
 
 def _counts_runs(table: TextTable, headings: Sequence[str]) -> bool:
-    """Return whether a column numbers the runs. In a single row, a later one may be a setting."""
-    for at, name in enumerate(headings if table.rows[1:] else headings[:1]):
-        if _RUN.fullmatch(name) and _NUMBER.search(table.rows[0].cell(at)):
-            return True
+    """Return whether a column identifies the runs. A single row with a seed may be the setup."""
+    if len(table.rows) > 1 and any(map(_RUN.fullmatch, headings)):
+        return True
+    if _RUN.fullmatch(headings[0]) and _NUMBER.search(table.rows[0].cell(0)):
+        return True
     return _is_numbered(table) and headings[0].lower() not in ("#", "node", "nodes")
 
 

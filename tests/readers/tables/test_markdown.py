@@ -316,6 +316,8 @@ def test_unnumbered_failovers_are_read_beside_other_times(tmp_path, count, headi
         ("run", [1, 2, 3]),
         ("run", ["01", "02", "03"]),
         ("run", ["#1", "#2", "#3"]),
+        ("run", ["A", "B", "C"]),
+        ("run", [7]),
         ("trial", [1, 2, 4]),
         ("term", [7, 8, 9]),
         ("test", ["01", "02", "03"]),

@@ -65,6 +65,15 @@ def test_an_absolute_threshold_needs_its_column_only_in_the_new_file(column):
     assert [row["status"] for row in verdict.rows() if row["metric"] == metric] == ["breached"]
 
 
+@pytest.mark.parametrize(("column", "is_named"), [("election_ms", False), ("failover_ms", True)])
+def test_the_column_of_the_baseline_is_named_only_if_it_differs(column, is_named):
+    rows = "".join(f"{200 + i}\n" for i in range(40))
+    Path("old.csv").write_text(f"{column}\n{rows}")
+    Path("new.csv").write_text(f"election_ms\n{rows}")
+    text = " ".join(str(raftfast.check(measured="new.csv", against="old.csv")).split())
+    assert (f"not read from column {column}" in text) == is_named
+
+
 @pytest.mark.slow
 def test_a_metric_that_is_off_is_not_judged_by_the_limit_on_all_others():
     raftfast.check("paper", save="old.json", trials=500)

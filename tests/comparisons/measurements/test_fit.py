@@ -35,6 +35,14 @@ def test_the_fit_uses_the_kolmogorov_smirnov_statistic():
     assert (found.measured, found.simulated) == (200, 50_000)
 
 
+@pytest.mark.parametrize(("size", "is_alike"), [(20, False), (30, True)])
+def test_one_extreme_time_is_no_fit_if_its_chance_is_below_half_a_percent(size, is_alike):
+    simulated = SIMULATED[:5000]
+    measured = np.append(np.quantile(simulated, np.linspace(0.02, 0.98, size - 1)), 2000)
+    found = compare_measured(measured, simulated)
+    assert (found.above_range, found.is_alike) == (1, is_alike)
+
+
 def test_quantiles_and_their_intervals_equal_the_summary():
     measured = lognormal(2, 2000)
     found = compare_measured(list(measured), SIMULATED)

@@ -7,13 +7,14 @@ import re
 import shlex
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import raftfast
 from raftfast import Scenario
 from raftfast.errors import UnmeasurableError
 from raftfast.runs.engine_config import engine_config
-from raftfast.runs.long_run.rests import find_rest
+from raftfast.runs.long_run.rests import _are_alike, check_omitted_stalls, find_rest
 from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.runs.timeout_samples import follower_timeouts
@@ -114,6 +115,22 @@ def test_harmless_stalls_within_the_memory_get_no_rate(per_day, is_declined):
             LongTrials(cluster, scenario_stall_rates(cluster))
     else:
         assert LongTrials(cluster, scenario_stall_rates(cluster)).needless_per_month(50) < 3
+
+
+@pytest.mark.slow
+def test_a_memory_may_hold_a_twentieth_of_an_omitted_stall():
+    """Two hours hold that many at 0.6 stalls a day."""
+    slow = Scenario.from_dict({}).replace(nodes=3, election="3000..6000", heartbeat=1000)
+    cluster = slow.with_strategy(WaryOfStalls)
+    rest = find_rest(cluster, engine_config(cluster))
+    check_omitted_stalls(cluster, rest, omitted_per_day=0.5)
+    with pytest.raises(UnmeasurableError, match="remembers the harmless stalls"):
+        check_omitted_stalls(cluster, rest, omitted_per_day=0.7)
+
+
+@pytest.mark.parametrize(("time_ms", "is_alike"), [(96, True), (104, True), (106, False)])
+def test_a_longer_rest_may_change_the_failovers_by_a_twentieth(time_ms, is_alike):
+    assert _are_alike(np.full((32, 2), time_ms), np.full((32, 2), 100)) == is_alike
 
 
 @pytest.mark.slow

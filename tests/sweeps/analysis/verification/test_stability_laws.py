@@ -1,6 +1,7 @@
 """Equal questions get equal advice, however they are written and whichever command answers."""
 
 import random
+from pathlib import Path
 
 import pytest
 
@@ -104,6 +105,19 @@ def test_tune_says_that_it_leaves_out_events_beside_logs(tmp_path, rough_rates, 
     done = run_command("tune", "--demo", "-p", key, cwd=tmp_path)
     assert done.returncode == 0
     assert "Your events are left out" in " ".join(done.stdout.split())
+
+
+def test_tune_leaves_out_the_events_of_a_whole_table_beside_metrics(rough_rates):
+    pages = sorted((Path(raftfast.__file__).parent / "clusters" / "sample").glob("*.metrics.txt"))
+    table = 'scenario={event=[{do="pause",who="leader",every_ms=1e7,for_ms=3000}]}'
+    plain, given = (
+        run_command("tune", *map(str, pages), *options, cwd=pages[0].parent).stdout
+        for options in ([], ["-p", table])
+    )
+    note = "Your events are left out; give other stalls with --stalls and --stall-ms."
+    before, stated, after = " ".join(given.split()).partition(note)
+    assert stated
+    assert (before + after).split() == plain.split()
 
 
 def test_tune_does_not_add_slow_writes_to_observed_stalls(tmp_path, rough_rates):

@@ -44,8 +44,8 @@ _TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re
 _RUN = re.compile(r"(?:run|trial|iteration|attempt|seed)(?: #)?", re.IGNORECASE)
 _RUN_NUMBER = re.compile(r"(?:#|run |trial )?([0-9]{1,15})\.?", re.IGNORECASE)
 _RUN_COUNT = re.compile(r"runs|trials|samples|count", re.IGNORECASE)
-_SUMMARY_ROWS = 5
-_FEW_ROWS = 3
+_SUMMARY_ROWS = 5  # Beside a longer table of runs, a table of this length may be a summary.
+_FEW_ROWS = 3  # The same limit, if the longer table may hold other times instead.
 _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
@@ -315,11 +315,14 @@ def _may_summarise(table: TextTable, longer: TextTable, headings: Mapping[str, l
     names = [name for name in headings[longer.name] if not names_setting(name)]
     words = split_words(" ".join(names))
     first = headings[longer.name][0]
-    if first == "#" or _RUN.fullmatch(first) or any(map(ELECTION_WORD.fullmatch, words)):
+    has_run_numbers = first == "#" or _RUN.fullmatch(first)
+    names_elections = any(map(ELECTION_WORD.fullmatch, words))
+    if has_run_numbers or names_elections:
         return len(table.rows) <= _SUMMARY_ROWS
     # Other durations may be runs, too, or the phases of one failover.
     may_list_runs = longer.width == 1 or not TIME_WORDS.isdisjoint(words)
-    return len(table.rows) <= _FEW_ROWS and (may_list_runs or any(map(names_setting, others)))
+    has_settings = any(map(names_setting, others))
+    return len(table.rows) <= _FEW_ROWS and (may_list_runs or has_settings)
 
 
 def _counts_runs(table: TextTable, headings: Sequence[str]) -> bool:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from raftfast._util.printable import in_line
 from raftfast.output.reports.document import (
     Breach,
     CodeText,
+    Folded,
     Heading,
     Lines,
     OnPage,
@@ -50,9 +51,16 @@ def block(item: OnPage) -> str:
     if isinstance(item, Lines):
         lines = "\n".join([*map(escape, item.lines), ""])
         return f"<pre><code>{lines}</code></pre>"
+    if isinstance(item, Folded):
+        return folded_block(item, block)
     if isinstance(item, Heading):
         return f"<h{item.level}>{inline(item.text)}</h{item.level}>"
     return f"<p>{inline(item)}</p>"
+
+
+def folded_block(folded: Folded, to_html: Callable[[OnPage], str]) -> str:
+    summary = f"<details><summary>{escape(folded.title)}</summary>"
+    return "\n".join([summary, *map(to_html, folded.items), "</details>"])
 
 
 def _row(table: Table, row: Sequence[str]) -> str:

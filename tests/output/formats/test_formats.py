@@ -14,6 +14,7 @@ from raftfast.output.reports.document import (
     Aside,
     Chart,
     CodeText,
+    Details,
     Document,
     Heading,
     Lines,
@@ -87,3 +88,26 @@ def test_text_fits_the_terminal(columns: int, monkeypatch: pytest.MonkeyPatch) -
         lines = table.text(report).splitlines()
         assert max(map(len, lines)) <= columns
     assert sum(line.startswith("column0") for line in lines) == 2 * (1 + lines.count(""))
+
+
+class WithDetails(Report):
+    def document(self, medium=Medium.MARKUP):
+        folded = Details(["Second detail."], title="More <b>")
+        empty = Details([], title="Nothing")
+        return Document([[Strong("Verdict."), Details(["First detail."])], [folded, empty]])
+
+
+@pytest.mark.parametrize("is_verbose", [False, True])
+def test_text_has_details_only_if_it_is_verbose_and_html_always_has_them(is_verbose):
+    report = WithDetails()
+    report.is_verbose = is_verbose
+    for detail in ("First detail.", "Second detail."):
+        assert (detail in table.text(report)) == is_verbose
+        assert detail in fragment(report)
+    assert ("First detail." in md.text(report)) == is_verbose
+
+
+def test_markdown_and_html_fold_details_that_have_a_title():
+    summary = "<details><summary>More &lt;b&gt;</summary>"
+    assert md.text(WithDetails()).endswith(f"{summary}\n\nSecond detail.\n\n</details>\n")
+    assert fragment(WithDetails()).endswith(f"{summary}\n<p>Second detail.</p>\n</details>\n")

@@ -1,10 +1,12 @@
 """What `tune` reads and says about a cluster across regions."""
 
+import itertools
 import math
 
 import pytest
 
 import raftfast
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative, Page
 
 LIMITS_S = [0.0001 * 2**power for power in range(16)] + [math.inf]
@@ -66,3 +68,50 @@ def test_a_link_without_a_metric_is_assumed_to_be_as_slow_as_the_slowest_known_l
 def test_the_single_probe_of_an_old_version_may_lie_at_the_limit_of_a_bucket():
     page = Page(version="3.2.9", round_trips={"peer": probes([202, 206] * 50)})
     assert page.round_trip_ms("peer", []) == pytest.approx(204, abs=1)
+
+
+def write_pages(folder, probes_ms):
+    """Write a page for each member, given the probes of each (member, peer)."""
+    name = "etcd_network_peer_round_trip_time_seconds"
+    pages = {}
+    for (member, peer), times_ms in probes_ms.items():
+        lines = pages.setdefault(member, [f'etcd_server_id{{server_id="{member}"}} 1'])
+        found = probes(times_ms)
+        for limit_s, count in found.counts.items():
+            limit = "+Inf" if limit_s == math.inf else limit_s
+            lines.append(f'{name}_bucket{{To="{peer}",le="{limit}"}} {count}')
+        lines.append(f'{name}_sum{{To="{peer}"}} {found.sum_s}')
+    for member, lines in pages.items():
+        lines.append('etcd_server_version{server_version="3.5.12"} 1')
+        lines += ["etcd_server_has_leader 1", "etcd_server_leader_changes_seen_total 1"]
+        (folder / f"{member}.txt").write_text("\n".join([*lines, ""]), encoding="utf-8")
+    return [folder / f"{member}.txt" for member in pages]
+
+
+def links_ms(folder, probes_ms):
+    data = read_cluster(write_pages(folder, probes_ms))
+    return [data.rtt_ms[0][1], data.rtt_ms[0][2], data.rtt_ms[1][2]]
+
+
+DIRECTIONS = list(itertools.permutations(["a1", "b2", "c3"], 2))
+
+
+@pytest.mark.parametrize("zeros", [10, 48, 2000])
+@pytest.mark.parametrize("round_trip_ms", [2.5, 150])
+def test_the_zeros_before_a_late_member_answers_are_no_round_trips(tmp_path, round_trip_ms, zeros):
+    answered_ms = [round_trip_ms, 2 * round_trip_ms] * 50
+    probes_ms = dict.fromkeys(DIRECTIONS, answered_ms)
+    probes_ms["a1", "c3"] = probes_ms["b2", "c3"] = [0] * zeros + answered_ms
+    assert links_ms(tmp_path, probes_ms) == pytest.approx([round_trip_ms] * 3)
+
+
+def test_a_peer_that_has_never_answered_has_no_round_trip(tmp_path):
+    probes_ms = {("a1", "b2"): [150, 300] * 50, ("a1", "c3"): [0] * 600}
+    assert links_ms(tmp_path, probes_ms) == [pytest.approx(150), None, None]
+
+
+@pytest.mark.parametrize("stalled_ms", [[], [150] * 6])
+@pytest.mark.parametrize("connecting_ms", [0.08, 0.16, 4])
+def test_the_lowest_bucket_of_a_fast_link_holds_round_trips(tmp_path, connecting_ms, stalled_ms):
+    probes_ms = dict.fromkeys(DIRECTIONS, [0.08, connecting_ms] * 500 + stalled_ms)
+    assert all(0.05 <= link_ms <= 0.1 for link_ms in links_ms(tmp_path, probes_ms))

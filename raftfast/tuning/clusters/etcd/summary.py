@@ -33,6 +33,7 @@ from raftfast.tuning.clusters.metrics.etcd_metrics import (
     Page,
 )
 from raftfast.tuning.clusters.metrics.member_series import Spans, removed_members, series_by_member
+from raftfast.tuning.clusters.metrics.unanswered_probes import drop_unanswered_probes
 from raftfast.tuning.clusters.outages import (
     COLLECTED_S,
     GAP_S,
@@ -107,6 +108,7 @@ class EtcdSummary:
         mentioned -= self.removed
         self.settings = EtcdSettings(self.logs, self.removed, current_settings, system, self.notes)
         self.pages = self._last_pages(pages, mentioned)
+        drop_unanswered_probes(pages)  # This needs the members that `_last_pages` has named.
         self.all_pages = pages
         self._has_history = any(page.has_history for page in pages)
         self.ids = frozenset(voters - self.removed if voters else mentioned)

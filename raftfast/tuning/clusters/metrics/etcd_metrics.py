@@ -37,6 +37,8 @@ _SLOW_S = 0.25
 """History is kept only for disk-sync buckets whose limit exceeds this many seconds."""
 _SLOW_PING_S = 0.05
 """History is kept only for round-trip buckets whose limit exceeds this many seconds."""
+_LOWEST_BUCKET_S = 0.0001
+"""The upper limit of etcd's lowest bucket for round trips."""
 _VERSION = re.compile(r"\d{1,3}\.\d{1,3}\.")
 _VALUE_MAX = 1e15
 _LIMIT_MAX_S = 1e5
@@ -90,6 +92,12 @@ class Cumulative:
         before = [0, *(self.counts[limit] for limit in limits)]
         counts = tuple(max(0, b - a) for a, b in pairwise(before))
         return Histogram(tuple(1000 * limit for limit in limits), counts)
+
+    def without_zeros(self) -> Cumulative:
+        """Return the histogram without the values of its lowest bucket, which count as 0."""
+        zeros = self.counts.get(_LOWEST_BUCKET_S, 0)
+        counts = {limit_s: max(0, count - zeros) for limit_s, count in self.counts.items()}
+        return Cumulative(counts, self.sum_s)
 
     def median_ms(self) -> float | None:
         """Estimate the median in ms. Return None if the histogram is empty or truncated.
@@ -174,6 +182,8 @@ class Page:
         return ids
 
     def round_trip_ms(self, peer: str, pings_ms: Sequence[float]) -> float | None:
+        if self.round_trips[peer].sum_s == 0:  # The peer has never answered.
+            return None
         if (self.version or "").startswith(_WITH_ONE_PROBE):
             return self.round_trips[peer].median_ms()
         return self.round_trips[peer].round_trip_ms(pings_ms)

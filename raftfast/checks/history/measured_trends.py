@@ -158,7 +158,7 @@ def _with_limit(run: Elections, metric: str, limit_ms: float) -> Elections:
 def _estimate(metric: str, side: Elections) -> Estimate:
     if side.method.is_summary or not side.sample.seen:
         return side.estimate(metric)
-    return election_estimate(metric.replace(".mean", ".restricted_mean"), side.sample)
+    return election_estimate(metric.replace(".mean", ".restricted_mean"), side.sample_of(metric))
 
 
 def _steps(points: Sequence[HistoryPoint], versions: Sequence[int]) -> list[HistoryStep]:

@@ -15,7 +15,7 @@ from raftfast._util.error_messages import show, unknown_key
 from raftfast._util.wording import counted, joined
 from raftfast.errors import InputError
 from raftfast.scenarios.schema import EVENTS, KEYS, RECORD_KEYS
-from raftfast.scenarios.values.distributions import amended
+from raftfast.scenarios.values.distributions import amended, has_percentiles
 from raftfast.scenarios.values.user_values import Given
 from raftfast.scenarios.values.value_types import Key
 
@@ -88,6 +88,19 @@ def replaced_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -
     if not higher_fields:
         return []
     return [key for key in filter(parse_event_field, lower) if indexed(key) in higher_fields]
+
+
+def amended_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -> dict[str, object]:
+    """Return the fields of a higher layer, added to the whole distributions that they replace."""
+    fields = list(filter(parse_event_field, higher))
+    if not fields or EVENTS in higher:
+        return {}
+    replaced = {indexed(key): lower[key] for key in replaced_fields(lower, higher)}
+    return {
+        key: amended(replaced[indexed(key)], higher[key])
+        for key in fields
+        if has_percentiles(replaced.get(indexed(key)))
+    }
 
 
 def apply(merged: Given) -> Given:

@@ -63,7 +63,7 @@ Reasons for changing the timeout:
 - "round trips": The current settings are too short for the network's round-trip time.
 - "profiles": The current settings match none of OpenShift's profiles.
 - "refused": The system refuses the current timeout.
-- "leader lease": The leader's lease causes the elections, so that lease must be longer.
+- "leader lease": The leader's lease must be longer, which may also need a longer timeout.
 - "leases": With a longer timeout, clients would lose too many leases.
 - "longer for leases": With a shorter timeout, clients would lose too many leases.
 

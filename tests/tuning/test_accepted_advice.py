@@ -131,6 +131,35 @@ def test_a_lease_that_causes_the_elections_is_raised(keys, longest_ms, keeps_tim
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
-def test_a_lease_is_not_blamed_for_stalls_that_outlast_the_timeout():
-    advice = raftfast.tune("hashicorp-raft", stalls_per_day=1, stall_ms=(600, 3000))
-    assert advice.reason == "longer"
+@pytest.mark.parametrize("preset", ["hashicorp-raft", "hashicorp-raft-1.6"])
+def test_the_timeout_grows_only_as_far_as_the_lease_needs(preset):
+    timeouts_ms = []
+    for longest_ms in range(1000, 6001, 1000):
+        advice = raftfast.tune(preset, nodes=3, stalls_per_day=10, stall_ms=(200, longest_ms))
+        assert (advice.reason, advice.reached) == ("leader lease", True)
+        assert advice.best.timeout_ms <= longest_ms + 200
+        assert advice.others
+        assert len(advice.options) == len(advice.others) + 2
+        timeouts_ms.append(advice.best.timeout_ms)
+    assert timeouts_ms == sorted(timeouts_ms)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("stall_ms", [{"p50": 1000, "p90": 4000}, (200, 14_000), (200, 40_000)])
+def test_the_lease_equals_the_timeout_if_nothing_meets_the_limit(stall_ms):
+    advice = raftfast.tune("hashicorp-raft", stalls_per_day=100, stall_ms=stall_ms)
+    assert advice.best.settings["LeaderLeaseTimeout"] == advice.best.settings["HeartbeatTimeout"]
+    assert not advice.reached
+    assert "To meet the limit, fix the stalls." in " ".join(str(advice).split())
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize(
+    ("keys", "stall_ms", "reason"),
+    [({"LeaderLeaseTimeout": 1000}, (600, 3000), "longer"), ({}, (20_000, 30_000), "stalls")],
+)
+def test_a_lease_is_not_blamed_if_a_longer_one_would_not_help(keys, stall_ms, reason):
+    advice = raftfast.tune("hashicorp-raft", stalls_per_day=1, stall_ms=stall_ms, **keys)
+    assert advice.reason == reason

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from raftfast import Scenario
+from raftfast.output import formats
 from raftfast.output.reports import rates
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.tuning.choices import Bound
@@ -62,7 +63,7 @@ def test_a_change_shows_its_gain_its_trade_off_and_a_check():
     assert_says(report("shorter", 500), shorter, ["The cost is", "far fewer", "stops its service"])
     longer = """With 1000 ms, these stalls would cause 6.0 ... Use 2000 ms, and expect 3.0 ...
         the limit of 1.2 lost leases a year ... for 16 s on average ... cost is 18 s a month
-        without a leader instead of 9 s, with 4.0 crashes a month"""
+        without a leader instead of 9 s. ... estimates are for 4.0 crashes a month"""
     assert_says(report("longer", 2000, crashes_per_month=4, lost_leases_per_month=0.1), longer)
     chosen = "With 1 crash a month, 2000 ms gives the least ... | 3.0 a month | 18 s/month | 3.0"
     assert_says(report("chosen", 2000, goal="availability"), chosen, ["The cost is"])
@@ -70,7 +71,7 @@ def test_a_change_shows_its_gain_its_trade_off_and_a_check():
 
 def test_lost_leases_limit_the_timeout():
     assert_says(report("leases"), "Keep 1000 ms, and fix ... lose 3.0 leases")
-    assert_says(report("leases", 500), "Use 500 ms: with 2000 ms and ... estimate is 9.0 needless")
+    assert_says(report("leases", 500), "Use 500 ms: with 2000 ms, ... estimate is 9.0 needless")
     for reason, end in (("leases", "longest"), ("longer for leases", "shortest")):
         limited = report(reason, 2000, lost_leases_per_month=0.5)
         assert_says(limited, f"the {end} election timeout with at most 6.0", ["No election time"])
@@ -98,6 +99,23 @@ def test_each_reason_to_keep_a_timeout_has_its_numbers(reason, limit, expected):
     changes = "In 8 days of logs, the leader changed 3 times: twice after a stall and once for an"
     assert_says(found, f"{changes} ... {expected}")
     assert_says(found, "In 7 days of logs from a leader, leaders stalled 3 times, for up to 1.7 s.")
+
+
+@pytest.mark.parametrize("best", [500, 2000])
+@pytest.mark.parametrize(
+    "reason", ["longer", "shorter", "chosen", "leases", "keep", "stalls", "changed", "misfit"]
+)
+def test_a_report_with_an_estimated_rate_names_the_rate_of_crashes_once(reason, best):
+    found = report(reason, best, DATA, Evidence(7, 2, 1), crashes_per_month=4)
+    for form in ("table", "md"):
+        assert " ".join(formats.text(found, form).split()).count("4.0 crashes a month") == 1
+
+
+def test_only_an_assumed_rate_of_crashes_gets_a_hint():
+    assumed = "The estimates are for an assumed 1 crash a month; give yours with --crashes."
+    assert_says(report("keep", crashes_source="assumed"), assumed)
+    assert_says(report("keep"), "The estimates are for 1 crash a month.", ["--crashes"])
+    assert_says(report("no rate", crashes_source="assumed"), "Keep 1000 ms", ["crash a month"])
 
 
 def test_json_has_what_was_observed():

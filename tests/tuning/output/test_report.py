@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast import Scenario
+import raftfast
+from raftfast import InputError, Scenario
 from raftfast.output import formats
 from raftfast.output.reports import rates
 from raftfast.runs.long_run.expectation import Expectation
@@ -106,7 +107,7 @@ def test_each_reason_to_keep_a_timeout_has_its_numbers(reason, limit, expected):
     "reason", ["longer", "shorter", "chosen", "leases", "keep", "stalls", "changed", "misfit"]
 )
 def test_a_report_with_an_estimated_rate_names_the_rate_of_crashes_once(reason, best):
-    found = report(reason, best, DATA, Evidence(7, 2, 1), crashes_per_month=4)
+    found = report(reason, best, crashes_per_month=4)
     for form in ("table", "md"):
         assert " ".join(formats.text(found, form).split()).count("4.0 crashes a month") == 1
 
@@ -116,6 +117,24 @@ def test_only_an_assumed_rate_of_crashes_gets_a_hint():
     assert_says(report("keep", crashes_source="assumed"), assumed)
     assert_says(report("keep"), "The estimates are for 1 crash a month.", ["--crashes"])
     assert_says(report("no rate", crashes_source="assumed"), "Keep 1000 ms", ["crash a month"])
+
+
+def test_a_leader_that_outlasts_the_simulation_may_have_shared_its_stalls():
+    quiet = replace(DATA, elections=())
+    shared = "stalls of the leader alone, and stalls that all members share, ... rarely cause"
+    assert_says(report("unknown timeout", data=quiet), shared)
+    assert_says(report("misfit", data=quiet, evidence=Evidence(7)), shared)
+    too_many = report("misfit", data=DATA, evidence=Evidence(7, 2, 1))
+    assert_says(too_many, "the logs show 13 a month", ["all members share"])
+
+
+def test_the_refusal_of_shared_stalls_names_a_run_that_simulates_them():
+    stall = {"do": "disk-stall", "who": [0, 1, 2], "every_ms": 60_000, "for_ms": 3000}
+    keys = {"nodes": 3, "persist_ms": 2, "writes_per_s": 20, "scenario.event": [stall]}
+    with pytest.raises(InputError, match=r'leader alone.*all members share.*kind = "steady"'):
+        raftfast.tune(Scenario.of("etcd", **keys))
+    steady = raftfast.run("etcd", kind="steady", duration_ms=600_000, trials=3, **keys)
+    assert steady["leader_changes.mean"] == 0
 
 
 def test_json_has_what_was_observed():

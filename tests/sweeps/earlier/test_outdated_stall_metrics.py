@@ -16,6 +16,16 @@ FREQUENT = (200, (100, 1200))
 RARE = (1, (100, 1200))
 MARKS_OF_0_15 = ("faultless figures of point ", "figures with the entries of point ")
 MARKS_OF_0_16 = (*MARKS_OF_0_15, "figures of aged clusters of point ")
+MARKS_OF_0_17 = (*MARKS_OF_0_16, "figures with fitted rests of point ")
+MARKS_OF_0_18 = (*MARKS_OF_0_17, "figures with the leader's share of point ")
+
+
+class Backoff:
+    extra_ms = 0.0
+
+    def timeout_ms(self, draw):
+        self.extra_ms = self.extra_ms + 150 if draw.campaigning else max(self.extra_ms - 2, 0)
+        return draw.uniform_ms + self.extra_ms
 
 
 @pytest.fixture
@@ -106,3 +116,24 @@ def test_a_merge_prefers_a_precise_value_unless_it_is_outdated(
     raftfast.sweep("etcd", "rough.db", vary={"nodes": [3]}, trials=5, stalls=stalls).close()
     with raftfast.merge("all.db", files) as merged:
         assert merged._store.meta.stall_metrics()[0][0] == expected
+
+
+@pytest.mark.parametrize(
+    ("marks", "strategy", "is_outdated"),
+    [
+        pytest.param(MARKS_OF_0_17, Backoff, True, id="0.17, class"),
+        pytest.param(MARKS_OF_0_17, "dynatune", True, id="0.17, dynatune"),
+        pytest.param(MARKS_OF_0_17, "slots", False, id="0.17, no learning"),
+        pytest.param(MARKS_OF_0_18, Backoff, False, id="0.18, class"),
+    ],
+)
+def test_resuming_corrects_a_strategy_that_learns(marks, strategy, is_outdated, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(stall_metrics, "STALL_MARKS", marks)
+        earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
+        vary = {"nodes": [3]}
+        raftfast.sweep("paper", "a.db", vary=vary, trials=5, stalls=RARE, strategy=strategy).close()
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [NEW] * 12)
+    assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
+    code = {"strategy": strategy} if strategy is Backoff else {}
+    assert state(raftfast.sweep("a.db", **code)) == (NEW if is_outdated else OLD, False)

@@ -199,6 +199,22 @@ def test_progress_lines_appear_every_five_seconds(
     ]
 
 
+def test_an_unchanged_progress_line_repeats_once_a_minute(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    clock = Clock()
+    lines = progress.Reporter(0, "stability checks", clock=clock, may_end_early=True)
+    written = {}
+    for second in range(1, 140):
+        clock.now += 1
+        lines(154 if second < 130 else 155, 0)
+        if line := capsys.readouterr().err:
+            written[second] = line
+    unchanged = "raftfast: stability checks: 154 done\n"
+    changed = "raftfast: stability checks: 155 done\n"
+    assert written == {2: unchanged, 62: unchanged, 122: unchanged, 130: changed}
+
+
 def test_the_progress_total_may_grow(capsys: pytest.CaptureFixture[str]) -> None:
     clock = Clock()
     lines = progress.Reporter(1000, short=True, clock=clock)

@@ -22,7 +22,9 @@ SOURCE_PREFIX = "preset "
 """The source of a preset's layer consists of this prefix followed by the preset's name."""
 
 _SUFFIX = ".toml"
-_LABEL = re.compile(r"(Source|Left out|Note(?: if [a-z ]+)?|Group|Newer|Validated):")
+_LABEL = re.compile(
+    r"(Source|Left out|Note(?: if [a-z ]+| on old versions)?|Group|Newer|Validated):"
+)
 _CONDITIONAL = "Note if "
 VALIDATIONS = {
     "measured on the real system": "system",
@@ -46,7 +48,8 @@ class About(NamedTuple):
         description: The system or experiment that the preset describes.
         source: Where the preset's values come from.
         left_out: The behaviour of the real system that the preset does not simulate.
-        note: A note that is shown below all results of the preset.
+        result_note: A note that is shown below all results of the preset.
+        version_note: A note on the system's old versions, which reports leave out.
         group: One of GROUPS.
         newer: The name of the preset for the system's current version.
         caveats: Notes that apply only to some scenarios, keyed by the name of their condition in
@@ -57,11 +60,17 @@ class About(NamedTuple):
     description: str
     source: str | None
     left_out: str | None
-    note: str | None
+    result_note: str | None
+    version_note: str | None
     group: str | None
     newer: str | None
     caveats: Mapping[str, str]
     validated: str | None = None
+
+    @property
+    def note(self) -> str | None:
+        """The notes that apply to every scenario, or None if there are none."""
+        return " ".join(filter(None, [self.version_note, self.result_note])) or None
 
     @property
     def summary(self) -> str:
@@ -216,7 +225,8 @@ def describe(name: str) -> About:
         description="\n\n".join(description),
         source=source,
         left_out=left_out,
-        note=texts.get("Note"),
+        result_note=texts.get("Note"),
+        version_note=texts.get("Note on old versions"),
         group=group,
         newer=texts.get("Newer"),
         caveats=caveats,

@@ -91,8 +91,10 @@ def test_every_preset_of_a_system_says_its_source_and_what_it_leaves_out(name: s
     words = about.description.split("\n\n")
     if "Source:" in comment:  # Otherwise it is that of the preset it starts from.
         words += ["Source:", about.source, "Left out:", about.left_out]
-    if about.note:
-        words += ["Note:", about.note]
+    if about.result_note:
+        words += ["Note:", about.result_note]
+    if about.version_note:
+        words += ["Note on old versions:", about.version_note]
     assert all(" ".join(text.split()) in " ".join(comment) for text in words)
 
 

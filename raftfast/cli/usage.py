@@ -4,25 +4,32 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise, zip_longest
 
 import click
 
-from raftfast._util.command_lines import quoted
+from raftfast._util.command_lines import command_line, quoted
 from raftfast._util.error_messages import closest_match, hint
 
 _NAME = "raftfast"
 _COMMAND_HINTS = {
     "resume": f"to resume a sweep, run {_NAME} sweep RESULTS.db",
     "scenarios": f"`{_NAME} run --help` describes the built-in scenarios",
-    "plot": "add --plot FILE.svg to run, compare, top, check, trace or tune",
-    "report": "add --report FILE.html to run, compare, top, check, trace or tune",
+    "plot": (
+        f"for a finished sweep, run {_NAME} top RESULTS.db --plot FILE.svg; "
+        "otherwise add --plot FILE.svg to run, sweep, compare, rank, check, trace or tune"
+    ),
+    "report": (
+        f"for a finished sweep, run {_NAME} top RESULTS.db --report FILE.html; "
+        "otherwise add --report FILE.html to run, sweep, compare, rank, check, trace or tune"
+    ),
 }
 """Hints for words that users often mistake for commands."""
 MEASURE_THEN_CHECK = f"measure with -o new.csv, and then run {_NAME} check new.csv --against OLD"
 _REDIRECT_HINT = "redirect the output, as in --format json > FILE"
 _OPTION_HINTS = {
     ("sweep", "--by"): f"did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?",
-    ("rank", "--scenario"): "rank always simulates leader stalls and crashes",
+    ("rank", "--scenario"): "rank always simulates leader stalls and crashes, so leave it out",
     ("init", "--scenario"): f"for a scenario file, run {_NAME} init PRESET -o FILE",
     ("init", "--sweep"): "a sweep file is the default",
     ("check", "-o"): f"save a baseline with --save, or {_REDIRECT_HINT}",
@@ -86,6 +93,8 @@ def unicode_dash_error(argv: Sequence[str]) -> str | None:
 
 
 def _problem(error: click.UsageError, argv: Sequence[str]) -> str:
+    if meant := _rank_with_strategy_options(error, argv):
+        return f"each strategy needs --strategy; did you mean {meant}?"
     if isinstance(error, click.NoSuchOption):
         return f"{error.option_name}: unknown option{_suggestion(error, argv)}"
     if isinstance(error, click.MissingParameter) and error.param is not None:
@@ -96,6 +105,8 @@ def _problem(error: click.UsageError, argv: Sequence[str]) -> str:
         is_check = error.ctx is not None and error.ctx.info_name == "check"
         if is_check and error.message.startswith("'junit'"):
             message += "; did you mean --junit FILE?"
+        if name == "--servers" and (values := _listed_values(name, error, argv)):
+            return f"{name}: must be one number; did you mean -L nodes={values}?"
         return message
     message = error.format_message().rstrip(".")
     if "extra argument" in message and error.ctx:
@@ -125,6 +136,8 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
         return f"; {remedy}"
     takes_keys = "-p" in option_names and command != "measure"  # Its -p changes a system file.
     if takes_keys and (override := _matching_override(error.option_name, argv)):
+        if values := _listed_values(error.option_name, error, argv):
+            return f"; did you mean -L {_as_list(override, values)}?"
         return f"; did you mean -p {override}?"
     names = [name[2:] for name in option_names if name.startswith("--")]
     if near := closest_match(error.option_name.lstrip("-"), names):
@@ -134,6 +147,56 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
             return f"; did you mean {name}?"
     listed = ", ".join(_display_name(option) for option in options)
     return f"; the options are {listed}" if options else ""
+
+
+def _as_list(override: str, values: str) -> str:
+    """Return the argument of -L for the key of a suggested -p option."""
+    from raftfast.scenarios.keys.short_keys import short_name
+
+    key, _, placeholder = override.partition("=")
+    if placeholder != "VALUE":  # The key takes ranges, whereas the user has listed numbers.
+        return f"{key}={placeholder},{placeholder}"
+    return quoted(f"{short_name(key)}={values}")
+
+
+def _listed_values(option: str, error: click.UsageError, argv: Sequence[str]) -> str | None:
+    """Return the value of an option if it is a list such as 3,5,7, and the command has -L."""
+    from .value_hints import with_dots
+
+    params = error.ctx.command.params if error.ctx else []
+    if not any("-L" in param.opts for param in params):
+        return None
+    for word, following in zip_longest(argv, argv[1:], fillvalue=""):
+        name, _, attached = word.partition("=")
+        if name == option:
+            value = attached or following
+            is_list = "," in value and not value.startswith(("[", "{"))
+            return with_dots(value) if is_list else None
+    return None
+
+
+def _rank_with_strategy_options(error: click.UsageError, argv: Sequence[str]) -> str | None:
+    """Return the right command if `rank` was given strategies as arguments, like `compare`."""
+    if error.ctx is None or error.ctx.command.name != "rank":
+        return None
+    has_scenario = isinstance(error, click.NoSuchOption) and error.option_name == "--scenario"
+    if not has_scenario and "extra argument" not in error.format_message():
+        return None
+    from raftfast.comparisons.simulations.strategies import is_strategy
+
+    options = [param for param in error.ctx.command.params if isinstance(param, click.Option)]
+    options_with_value = {name for option in options if not option.is_flag for name in option.opts}
+    words = [_NAME, "rank"]
+    has_strategy_argument = False
+    for previous, word in pairwise(argv):
+        if "--scenario" in (previous, word.partition("=")[0]):
+            continue  # `rank` always simulates leader stalls and crashes.
+        is_argument = not word.startswith("-") and previous not in options_with_value
+        if is_argument and is_strategy(word):
+            has_strategy_argument = True
+            words.append("--strategy")
+        words.append(word)
+    return command_line(words) if has_strategy_argument else None
 
 
 def _matching_override(option: str, argv: Sequence[str]) -> str | None:

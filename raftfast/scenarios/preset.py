@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from raftfast._util.arguments import spelled
 from raftfast._util.error_messages import Origin, suggestions
 from raftfast._util.wording import joined
 from raftfast.errors import InputError
@@ -138,6 +139,14 @@ def check_known(argument: str) -> None:
 
 
 def _unknown(argument: str) -> InputError:
+    from .strategies.named_strategies import all_strategies
+
+    if argument in all_strategies():
+        problem = spelled(
+            "is a strategy, not a preset",
+            f"is a strategy, not a preset; did you mean --strategy {argument}?",
+        )
+        return InputError(problem, source=argument)
     return InputError(f"neither a preset nor a file; {suggest(argument)}", source=argument)
 
 

@@ -139,9 +139,8 @@ def check_known(argument: str) -> None:
 
 
 def _unknown(argument: str) -> InputError:
-    from .strategies.named_strategies import all_strategies
-
-    if argument in all_strategies():
+    # Read the file, because the module of the named strategies imports this module.
+    if argument in packaged_toml("strategies/named_strategies.toml"):
         problem = spelled(
             "is a strategy, not a preset",
             f"is a strategy, not a preset; did you mean --strategy {argument}?",

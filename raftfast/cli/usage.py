@@ -42,7 +42,7 @@ _OPTION_HINTS = {
 _EXTRA_ARGUMENT_HINTS = {
     "run": f"for several scenarios, use {_NAME} compare",
     "sweep": "list values with commas and without spaces, as in -L preset=A,B",
-    "rank": "give one preset, and write --strategy before each strategy",
+    "rank": "give only one preset or scenario file",
     "check": f"check one at a time, or list them in the file that `{_NAME} init --check` writes",
 }
 """Hints for commands that were given more than one scenario."""
@@ -94,7 +94,7 @@ def unicode_dash_error(argv: Sequence[str]) -> str | None:
 
 def _problem(error: click.UsageError, argv: Sequence[str]) -> str:
     if meant := _rank_with_strategy_options(error, argv):
-        return f"each strategy needs --strategy; did you mean {meant}?"
+        return f"write --strategy before each strategy; did you mean {meant}?"
     if isinstance(error, click.NoSuchOption):
         return f"{error.option_name}: unknown option{_suggestion(error, argv)}"
     if isinstance(error, click.MissingParameter) and error.param is not None:
@@ -136,8 +136,9 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
         return f"; {remedy}"
     takes_keys = "-p" in option_names and command != "measure"  # Its -p changes a system file.
     if takes_keys and (override := _matching_override(error.option_name, argv)):
-        if values := _listed_values(error.option_name, error, argv):
-            return f"; did you mean -L {_as_list(override, values)}?"
+        values = _listed_values(error.option_name, error, argv)
+        if values and (axis := _as_list(override, values)):
+            return f"; did you mean -L {axis}?"
         return f"; did you mean -p {override}?"
     names = [name[2:] for name in option_names if name.startswith("--")]
     if near := closest_match(error.option_name.lstrip("-"), names):
@@ -149,13 +150,16 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
     return f"; the options are {listed}" if options else ""
 
 
-def _as_list(override: str, values: str) -> str:
-    """Return the argument of -L for the key of a suggested -p option."""
+def _as_list(override: str, values: str) -> str | None:
+    """Return the argument of -L for the key of a suggested -p option, if -L accepts the values."""
     from raftfast.scenarios.keys.short_keys import short_name
+    from .value_hints import can_be_listed
 
     key, _, placeholder = override.partition("=")
     if placeholder != "VALUE":  # The key takes ranges, whereas the user has listed numbers.
         return f"{key}={placeholder},{placeholder}"
+    if not can_be_listed(key, values):
+        return None
     return quoted(f"{short_name(key)}={values}")
 
 

@@ -13,7 +13,7 @@ from raftfast._util.error_messages import Origin
 from raftfast._util.units import ambiguous
 from raftfast.errors import InputError
 from raftfast.scenarios.keys.event_fields import key_shape
-from raftfast.scenarios.keys.notation import takes_whole_numbers
+from raftfast.scenarios.keys.notation import in_numbers, takes_whole_numbers
 from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.scenarios.keys.short_keys import full_key
 from raftfast.scenarios.loading.layers import OVERRIDE, from_keys, parse_value
@@ -63,8 +63,19 @@ def check_override(text: str, *, takes_lists: bool) -> None:
         raise Origin(name, OVERRIDE).wrong(written, problem)
     if ambiguous(written) and takes_whole_numbers(settings.whole_key(full_key(name))):
         return  # A number such as 1,500 has an error of its own.
-    if all(_is_valid(name, value) for value in written.split(",")):
+    if can_be_listed(name, written):
         raise _several_values_error(name, written, text, takes_lists)
+
+
+def can_be_listed(name: str, written: str) -> bool:
+    """Return whether -L accepts the key, and each of these values with commas between them."""
+    from raftfast.sweeps.specs.axes import parse_list
+
+    try:
+        parse_list(f"{name}={written}")
+    except InputError:
+        return False
+    return all(_is_valid(name, value) for value in written.split(","))
 
 
 def _corrected_ranges(name: str, written: str) -> str | None:
@@ -103,6 +114,8 @@ def _is_valid(name: str, written: str) -> bool:
         value = parse_value(written, key, OVERRIDE)
         layer = from_keys({key: value}, source=OVERRIDE, folder=Path.cwd())
         for whole_key, whole_value in layer.values.items():
+            if key.startswith(f"{whole_key}."):  # A part, such as p99, is no whole distribution.
+                return isinstance(in_numbers("", value, is_time=True), int | float)
             if whole_key in PART_KEYS or is_parameter(whole_key) or settings.is_setting(whole_key):
                 return isinstance(whole_value, int | float)
             parse_key_value(whole_key, whole_value, layer, {})

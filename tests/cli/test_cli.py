@@ -123,7 +123,7 @@ BAD_INPUT = {
     "value": (["run", "-p", "network.loss=2"], "network.loss"),
     "no value": (["run", "-p", "cluster.nodes"], "KEY=VALUE"),
     "space": (["run", "-p", "cluster.nodes", "7"], "must be KEY=VALUE without spaces"),
-    "range": (["run", "-p", "timeouts.election_ms=150-300"], "such as [150, 300]"),
+    "range": (["run", "-p", "timeouts.election_ms=150-300"], "timeouts.election_ms=150..300?"),
     "preset as a file": (["run", "etcd-3,5"], "no such file; did you mean --preset etcd-3.5"),
     "spec": (["run", str(ROOT / "raftfast/sweeps/specs/template.toml")], "sweep file; use raft"),
     "checks": (

@@ -23,6 +23,7 @@ GUESSES = [
     ("compare --loss 0,1%", "compare -n 5 {}"),
     ("sweep -p cluster.nodes=3,5,7", SWEEP),
     ("sweep -p latency=1,5", SWEEP),
+    ("sweep -p persist_ms.p99=10,20", "sweep -n 5 -p persist_ms={{p50=2,p99=15}} {}"),
     ("sweep -p pre_vote=on,off", SWEEP),
     ("sweep -p election.low=100,200", SWEEP),
     ("sweep -p election=150..300,300..600", SWEEP),
@@ -66,7 +67,7 @@ def run(command, folder):
     "must be one value",
     "must be one number; did you mean -L",
     "; did you mean -L ",
-    "each strategy needs --strategy",
+    "write --strategy before each strategy",
 )
 @pytest.mark.parametrize(("guess", "following"), GUESSES, ids=[guess for guess, _ in GUESSES])
 def test_one_hint_leads_to_a_command_that_works(guess, following, tmp_path, rough_rates):
@@ -88,7 +89,14 @@ def test_a_valid_value_with_a_comma_or_a_dash_gets_no_hint(override):
     assert raftfast("run", "-n", "2", "-p", override).returncode == 0
 
 
-@pytest.mark.parametrize("override", ["nodes=1,000", "loss=0,5", "nodes=3-5", "qqq=1,2"])
+def test_a_list_that_is_one_value_does_not_lead_to_an_axis():
+    error = raftfast("sweep", "--priorities", "5,4,3,2,1").stderr
+    assert "did you mean -p protocol.priorities=VALUE?" in error
+
+
+@pytest.mark.parametrize(
+    "override", ["nodes=1,000", "loss=0,5", "nodes=3-5", "qqq=1,2", "trials=10,20"]
+)
 def test_a_value_that_would_fail_as_a_list_gets_no_hint(override):
     refused = raftfast("run", "-p", override)
     assert refused.returncode == 2

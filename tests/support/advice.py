@@ -33,7 +33,6 @@ NOT_FOLLOWED = {
         "--per cannot group",
         "--failed-if overrules",
         "did not always run with --samples",
-        "(--crashes: {})",
         "--stall-ms has no effect",
     ],
     "is part of --help": ["(see `raftfast run --help`)", "a name from `", "To vary it, use"],

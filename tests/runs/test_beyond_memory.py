@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast.runs import api, batch, capacity
-from raftfast.statistics.columns import BLOCK, CHUNK_MAX
+from raftfast.statistics.columns import BLOCK, LARGE_CHUNK_MAX
 from raftfast.statistics.histograms.counted import CountedTrials
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as command
@@ -22,7 +22,7 @@ compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the i
 @pytest.mark.parametrize("jobs", [1, 3])
 @pytest.mark.parametrize("keys", [{}, {"stop.limit_ms": 1700}])
 def test_histograms_give_the_same_results_as_samples(keys, jobs, monkeypatch):
-    scenario, trials = {"preset": "etcd-3.5", **keys}, 2 * CHUNK_MAX + BLOCK + 17
+    scenario, trials = {"preset": "etcd-3.5", **keys}, 2 * LARGE_CHUNK_MAX + BLOCK + 17
     kept = raftfast.run(scenario, trials)
     monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
     counted = pickle.loads(pickle.dumps(raftfast.run(scenario, trials, jobs=jobs)))
@@ -86,8 +86,9 @@ def test_an_interruption_while_a_chunk_is_counted_keeps_the_trials(monkeypatch, 
 
 @compiled
 def test_chunks_may_arrive_in_any_order():
-    whole, counted = raftfast.run(trials=3 * CHUNK_MAX + 9).samples, CountedTrials()
-    for first, end in [(3 * CHUNK_MAX + 4, whole.trials), (CHUNK_MAX, 2 * CHUNK_MAX), (5, 7)]:
+    window = LARGE_CHUNK_MAX
+    whole, counted = raftfast.run(trials=3 * window + 9).samples, CountedTrials()
+    for first, end in [(3 * window + 4, whole.trials), (window, 2 * window), (5, 7)]:
         counted.add(first, whole.cut(first, end))
     for first, count in counted.gaps():
         counted.add(first, whole.cut(first, first + count))

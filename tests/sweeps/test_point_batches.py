@@ -1,0 +1,191 @@
+"""Rough stall metrics are computed and stored in batches, which change no result."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+import raftfast
+from raftfast._util import processes
+from raftfast.sweeps import point_batches, stall_metrics
+from raftfast.sweeps.point_batches import PointBatches, run_first_points
+from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, MetaTable
+from tests.conftest import HAS_COMPILED
+
+POINTS = 60  # A sweep of this size has rough stall metrics.
+TABLES = {"trials": 1, "sweep": {"network.latency_ms": [1 + k / 10 for k in range(POINTS)]}}
+STALLS = (1, 100)
+
+
+@pytest.fixture(autouse=True)
+def _without_contenders(monkeypatch):
+    """Keep the rough values of all points."""
+    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """The time of the batches, which passes only if a test advances it."""
+    clock = SimpleNamespace(now_s=0.0)
+    monkeypatch.setattr(point_batches, "time", SimpleNamespace(monotonic=lambda: clock.now_s))
+    return clock
+
+
+@pytest.fixture
+def transactions(monkeypatch):
+    """The points whose stall metrics each transaction has stored."""
+    keep = MetaTable.keep_stall_records
+    stored = []
+
+    def recording_keep(self, records):
+        keep(self, records)
+        stored.append(list(records))
+
+    monkeypatch.setattr(MetaTable, "keep_stall_records", recording_keep)
+    return stored
+
+
+@pytest.fixture
+def failures(monkeypatch, clock):
+    """The error or the message with which a point fails. Other points measure their own number."""
+    failures = {}
+
+    def measure(options, spec, point, **_):
+        failure = failures.get(point)
+        if isinstance(failure, BaseException):
+            raise failure
+        return failure or [float(point)] * len(STALL_COLUMNS)
+
+    monkeypatch.setattr(stall_metrics, "measure_stalls", measure)
+    return failures
+
+
+def failover_ms(tables=TABLES, path=None, **options):
+    with raftfast.sweep(
+        tables, path, stalls=STALLS, jobs=1, executor="threads", **options
+    ) as swept:
+        return [row["failover_ms"] for row in swept.rows()]
+
+
+@pytest.mark.parametrize(
+    ("points", "workers", "size"),
+    [(2000, 1, 32), (2000, 64, 8), (2000, 0, 32), (60, 2, 8), (60, 64, 1), (1, 1, 1)],
+)
+def test_each_worker_gets_several_batches(points, workers, size):
+    batches = list(PointBatches(quick=range(points), slow=[], workers=workers))
+    assert len(batches[0]) == size
+    assert [point for batch in batches for point in batch] == list(range(points))
+
+
+def test_slow_points_come_first_and_alone():
+    batches = PointBatches(quick=[0, 1, 2, 3, 4], slow=[5, 6], workers=1)
+    assert list(batches) == [[5], [6], [0, 1], [2, 3], [4]]
+    assert not list(PointBatches(quick=[], slow=[], workers=1))
+
+
+@pytest.mark.parametrize("point_s", [0.001, 0.04, 0.3, 0.49, 0.9, 30])
+def test_a_batch_takes_at_most_a_second_or_one_point(clock, point_s):
+    def work(spec, point):
+        clock.now_s += point_s
+        return point
+
+    batches = PointBatches(quick=list(range(200)), slow=[], workers=1)
+    finished = []
+    for batch in batches:
+        began_s = clock.now_s
+        results = run_first_points(work, None, batch)
+        assert clock.now_s - began_s <= 1 or len(results) == 1
+        batches.hand_back(batch, finished=len(results))
+        finished += results
+    assert finished == list(range(200))
+
+
+def test_the_rest_of_a_slow_batch_is_shared_among_the_workers():
+    batches = PointBatches(quick=list(range(28)), slow=[], workers=1)
+    batches.hand_back(next(batches), finished=2)
+    assert list(batches)[:4] == [[2, 3], [4, 5], [6], [7, 8, 9, 10, 11, 12, 13]]
+
+
+@pytest.mark.parametrize("jobs", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_workers_also_run_the_points_that_the_last_batch_hands_back(jobs):
+    batches = PointBatches(quick=list(range(50)), slow=[], workers=jobs)
+    finished = []
+    for batch, first in processes.each_result(min, batches, jobs):
+        batches.hand_back(batch, finished=1)
+        finished.append(first)
+    assert sorted(finished) == list(range(50))
+
+
+@pytest.mark.slow
+def test_a_batch_is_one_transaction_and_one_step_of_progress(failures, transactions):
+    reports = []
+    assert failover_ms(progress=reports.append) == list(range(POINTS))
+    assert [len(points) for points in transactions] == [15, 15, 15, 15]
+    assert [report.stalled[0] for report in reports if report.stalled] == [0, 15, 30, 45, 60]
+
+
+@pytest.mark.slow
+def test_precise_points_are_stored_one_by_one(failures, transactions):
+    failover_ms({**TABLES, "trials": 10_001})
+    assert transactions == [[point] for point in range(POINTS)]
+
+
+def timeout_ms(low_ms, high_ms, u):
+    return low_ms + (high_ms - low_ms) * u
+
+
+@pytest.mark.slow
+def test_only_the_points_without_code_share_batches(failures, transactions):
+    vary = {**TABLES["sweep"], "strategy": [timeout_ms, "slots"]}
+    with raftfast.sweep(vary=vary, trials=1, stalls=STALLS, jobs=1, executor="threads") as swept:
+        rough = swept._store.meta.rough_metrics()
+        assert [swept.scenario(point).timeouts.strategy for point in rough] == ["slots"] * POINTS
+    assert [len(points) for points in transactions] == [1] * POINTS + [15] * 4
+
+
+@pytest.mark.slow
+def test_a_point_that_cannot_be_simulated_leaves_the_others_of_its_batch(failures):
+    failures.update({15: "too fast", 20: "too slow", 29: "too late"})
+    with pytest.warns(raftfast.Notice, match="^3 of the points .* point 15: too fast"):
+        found = failover_ms()
+    assert found == [None if point in failures else point for point in range(POINTS)]
+
+
+@pytest.mark.slow
+def test_an_unexpected_error_loses_no_point_before_it(failures, transactions, tmp_path):
+    failures[20] = MemoryError()
+    with pytest.raises(MemoryError):
+        failover_ms(path=tmp_path / "s.db")
+    assert transactions == [list(range(15)), list(range(15, 20))]
+    failures.clear()
+    assert failover_ms(path=tmp_path / "s.db") == list(range(POINTS))
+    assert [point for points in transactions for point in points] == list(range(POINTS))
+
+
+@pytest.mark.slow
+def test_ctrl_c_ends_a_batch_at_once_and_keeps_the_earlier_batches(failures, tmp_path):
+    failures[20] = KeyboardInterrupt()
+    with pytest.raises(KeyboardInterrupt, match="the stall metrics of 15 of 60 points are stored"):
+        failover_ms(path=tmp_path / "s.db")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("executor", ["processes", "dask"])
+def test_all_executors_finish_the_batches_that_run_out_of_time(monkeypatch, executor):
+    if executor == "dask":
+        pytest.importorskip("distributed")
+
+    def rough_metrics(**options):
+        with raftfast.sweep(TABLES, stalls=STALLS, **options) as swept:
+            return swept._store.meta.rough_metrics()
+
+    def run_two_points(work, spec, batch):
+        return [work(spec, point) for point in batch[:2]]
+
+    expected = rough_metrics(jobs=1, executor="threads")
+    assert len(expected) == POINTS
+    monkeypatch.setattr(stall_metrics, "run_first_points", run_two_points)
+    assert rough_metrics(jobs=2, executor=executor) == expected

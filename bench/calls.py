@@ -24,6 +24,10 @@ Run = Callable[[int], object]
 MEAN_MS = 180.8
 """The mean time to a first leader. All programs share one model, so each must reproduce it."""
 
+ROUNDS = 3
+"""The number of calls in a process, of which the fastest counts. The first call also waits for new
+memory pages. On a virtual machine, that wait varies widely, and can double the time."""
+
 _SWEEP = """
 import contextlib, importlib, multiprocessing, os, sys, time
 import raftfast.sweeps.runner
@@ -50,7 +54,7 @@ def slots(low_ms: float, high_ms: float, server: int, u: float, nodes: int) -> f
     return low_ms + (high_ms - low_ms) * (server + u / 4) / nodes
 
 
-def trials(size: int, tables: Tables, rounds: int = 1, **options: str) -> Workload:
+def trials(size: int, tables: Tables, rounds: int = ROUNDS, **options: str) -> Workload:
     """`raftfast.run` on one worker. The tables may have "under", and a strategy's "code".
 
     The options are `engine` and environment variables.

@@ -21,7 +21,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from bench.calls import command, program, time_of_model, trials
+from bench.calls import ROUNDS, command, program, time_of_model, trials
 from bench.gate import Gate
 from bench.processes import BENCH
 from bench.suite import ETCD, MIXED_SWEEP, full_sizes
@@ -63,7 +63,8 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     """The full sizes, and other ways to simulate their first election. `folder` gets a program."""
 
     def model(size: int, *arguments: str | Path) -> Workload:
-        return program([*map(str, arguments), str(size)], read=time_of_model)._replace(size=size)
+        workload = program([*map(str, arguments), str(size)], read=time_of_model)
+        return workload._replace(size=size, rounds=ROUNDS)  # As many chances as raftfast gets.
 
     subprocess.run(["cc", "-O3", BENCH / "election.c", "-o", folder / "election"], check=True)
     first, *others = full_sizes(presets).items()

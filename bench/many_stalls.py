@@ -1,17 +1,23 @@
 """Measures a sweep of 4,000 etcd points with stalls, with one worker and with two.
 
-    python bench/many_stalls.py
+    python bench/many_stalls.py --save
 
-takes a few minutes, and prints the rows for the table in docs/background/performance.md.
+takes about two minutes, prints a table, and writes it into bench/RESULTS.md.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
+import re
 import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
+
+RESULTS = Path(__file__).with_name("RESULTS.md")
+GENERATED_TABLE = re.compile(r"(?<=<!-- by bench/many_stalls.py -->\n).*?(?=<!-- end)", re.DOTALL)
 
 SWEEP = [
     *("sweep", "etcd", "-n", "1000", "-q"),
@@ -25,8 +31,13 @@ SWEEP = [
 
 def main() -> None:
     """Run the command line."""
-    print("| workers | elapsed time | CPU time | memory of the largest process |")
-    print("| --: | --: | --: | --: |")
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--save", action="store_true", help="update the table in the documents")
+    options = parser.parse_args()
+    lines = [
+        "| workers | elapsed time | CPU time | memory of the largest process |",
+        "| --: | --: | --: | --: |",
+    ]
     for workers in (1, 2):
         with tempfile.TemporaryDirectory() as folder:
             command = [sys.executable, "-m", "raftfast", *SWEEP, f"--jobs={workers}", "-o", "s.db"]
@@ -38,7 +49,11 @@ def main() -> None:
             sys.exit("the sweep failed")
         cpu_s = usage.ru_utime + usage.ru_stime
         memory_mb = usage.ru_maxrss / (1e6 if sys.platform == "darwin" else 1e3)
-        print(f"| {workers} | {elapsed_s:.0f} s | {cpu_s:.0f} s | {memory_mb:.0f} MB |", flush=True)
+        lines.append(f"| {workers} | {elapsed_s:.0f} s | {cpu_s:.0f} s | {memory_mb:.0f} MB |")
+    print(*lines, sep="\n")
+    if options.save:
+        text = "\n".join([*lines, ""])
+        RESULTS.write_text(GENERATED_TABLE.sub(lambda _: text, RESULTS.read_text("utf-8")), "utf-8")
 
 
 if __name__ == "__main__":

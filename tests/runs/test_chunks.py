@@ -1,7 +1,7 @@
 """The sizes of a run's chunks, which grow with many threads but change no result."""
 
 import threading
-from itertools import count
+from itertools import islice
 from types import SimpleNamespace
 
 import pytest
@@ -28,7 +28,7 @@ def _large_machine(monkeypatch):
 def sizes(monkeypatch):
     """The sizes of all chunks, in a run whose chunks become large at once."""
     monkeypatch.setattr(batch, "_chunk_size_max", lambda *_: LARGE_CHUNK_MAX)
-    monkeypatch.setattr(batch, "CHUNK_SECONDS", 1000.0)
+    monkeypatch.setattr(batch, "_FINISH_S", 1000.0)
     take = Chunks.take
     taken = []
 
@@ -79,14 +79,32 @@ def test_chunks_cover_the_trials_and_stay_within_their_windows(threads, wanted):
     assert chunks.take(wanted) == (trials, 0)
 
 
-def test_slow_trials_keep_their_small_chunks_with_many_threads(monkeypatch):
-    clock = count(step=batch.CHUNK_SECONDS)  # Each chunk seems to take all of its time.
-    monkeypatch.setattr(batch, "time", SimpleNamespace(perf_counter=lambda: next(clock)))
+@pytest.mark.parametrize(
+    ("first_chunk_s", "trial_s", "sizes"),
+    [
+        (0.1, 1 / 1600, [160, 160, 160, 160]),
+        (1e-5, 1e-5, [160, CHUNK_MAX, 10_000, 10_000]),
+        (1e-5, 1e-7, [160, CHUNK_MAX, LARGE_CHUNK_MAX - CHUNK_MAX - 160, LARGE_CHUNK_MAX]),
+    ],
+    ids=["slow", "slower than the first trials", "fast"],
+)
+def test_chunks_become_large_only_after_a_quick_ordinary_chunk(
+    monkeypatch, first_chunk_s, trial_s, sizes
+):
+    clock = SimpleNamespace(now_s=0.0)
+
+    def run(seed, first, trials):
+        clock.now_s += trials * trial_s if first else first_chunk_s
+        return SimpleNamespace(shape=(0, trials)), 0
+
+    monkeypatch.setattr(batch, "time", SimpleNamespace(perf_counter=lambda: clock.now_s))
+    config = engine_config(raftfast.Scenario.from_dict({}))
+    worker = SimpleNamespace(config=config, stopped=False, run=run)
     chunks = Chunks(10**9, threads=64)
-    worker = batch.Worker(engine_config(raftfast.Scenario.from_dict({})), raftfast.backend)
-    results = batch._run_chunks(chunks, worker, seed=1)
-    assert max(next(results)[1].shape[1] for _ in range(5)) <= 160
-    assert not chunks.has_large_chunks
+    results = islice(batch._run_chunks(chunks, worker, seed=1), len(sizes))
+    found = [values.shape[1] for _, values, _ in results]
+    assert found == pytest.approx(sizes, abs=3)  # Each size is rounded down.
+    assert chunks.has_large_chunks == (max(sizes) > CHUNK_MAX)
 
 
 def test_a_builder_is_emptied_before_a_large_chunk_could_overflow_it():

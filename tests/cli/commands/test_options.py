@@ -259,8 +259,8 @@ def test_options_that_make_no_sense_are_rejected(folder, monkeypatch, capsys, li
     [
         ([], "sweep.toml", "raftfast sweep sweep.toml"),
         (["--measure"], "system.toml", "raftfast measure system.toml -n 3"),
-        (["--check"], "raftfast.toml", "raftfast check --against baseline.json"),
-        (["--check", "a b"], "a b", f"raftfast check {quoted('a b')} --against baseline.json"),
+        (["--check"], "raftfast.toml", "raftfast check"),
+        (["--check", "a b"], "a b", f"raftfast check {quoted('a b')}"),
     ],
 )
 def test_init_says_how_to_use_its_file(tmp_path, monkeypatch, capsys, options, name, hint):

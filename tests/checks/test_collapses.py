@@ -132,7 +132,7 @@ def test_top_ranks_censored_points_by_their_lower_bounds(tmp_path):
 def test_history_leads_with_a_collapse(metric):
     for scale in 1, 3:
         raftfast.check("default", n=500, limit=400, scale=scale, save=f"{scale}.json")
-    assert " rose " in str(raftfast.history("1.json", "3.json", metrics=metric)).split("\n\n")[1]
+    assert " rose " in str(raftfast.history("1.json", "3.json", metrics=metric)).split("\n\n")[-1]
 
 
 @pytest.mark.slow

@@ -210,7 +210,7 @@ def test_a_drift_has_no_steps_in_any_format():
 
 
 def headline(result):
-    return " ".join(str(result).split("\n\n")[1].split())
+    return " ".join(str(result).split("\n\n")[-1].split())
 
 
 @pytest.mark.sampled

@@ -11,6 +11,7 @@ import pytest
 import raftfast
 from raftfast.checks.history.result import History, HistoryPoint, HistoryStep, Trend, Version
 from raftfast.output.reports.check.history import HistoryReport
+from raftfast.output.reports.check.report import CheckReport
 from raftfast.output.reports.document import Medium
 from raftfast.statistics.differences import Difference
 
@@ -59,22 +60,27 @@ def test_the_headline_names_the_largest_regression_or_else_improvement(trends, s
     assert said in report(*trends).document().as_page()[0]
 
 
-def test_a_terminal_shows_the_eight_largest_steps_in_their_order():
-    factors = [1, 1.5, 1.01, 0.5, 1.2, 1.3, 0.98, 0.9, 1.4, 1.25, 2]
-    other = trend([10] * 6 + [19] * 5, "messages.mean")
+def test_a_terminal_shows_the_ends_and_the_largest_steps_in_their_order():
+    factors = [1, 1.5, 1.01, 0.5, 1.2, 1.3, 0.98, 0.9, 1.4, 1.25, 2, 1.03, 1.6, 1]
+    other = trend([10] * 6 + [19] * 8, "messages.mean")
     both = report(trend((100 * np.cumprod(factors)).tolist()), other)
-    _, about, (_, table, note) = both.document(Medium.terminal(80)).as_page()
-    assert about == "b.json: 11 versions, from v0 (day 0) to v10 (day 10)."
-    assert [row[0] for row in table.rows] == [f"v{i}" for i in (1, 3, 4, 5, 6, 8, 9, 10)]
-    assert table.rows[4] == ["v6", "-2.0 %", "+90.0 %", "Edit 6"]
-    assert note == "These are only the largest steps."
-    assert len(both.document().as_page()[2][-1].rows) == 10
+    document = both.document(Medium.terminal(80))
+    table, note, _ = document.sections[0]
+    assert document.about == ["b.json: 14 versions, from v0 (day 0) to v13 (day 13)"]
+    versions = [f"v{i}" for i in range(14) if i not in (2, 11)]
+    assert [row[0] for row in table.rows] == [*versions, "overall", "95 % interval"]
+    cells = [" ".join(cell.split()) for cell in table.rows[5]]
+    assert cells == ["v6", "116 ms -2.0 %", "19 +90.0 %", "Edit 6"]
+    assert note == "The table omits 2 versions with smaller steps or none."
+    assert len(both.document().as_page()[2][-1].rows) == 14 + 2
 
 
 def test_every_format_has_the_values_of_a_trend():
     shown = report(trend([200, 200, 250]))
-    (row,) = shown.document().as_page()[2][0].rows
-    assert row == ["election_ms.p50", "200 ms", "250 ms", "+25.0 % (+24.0 to +27.0 %)"]
+    (table,) = shown.document().as_page()[2]
+    assert table.header == ["lan", "election_ms.p50", "subject"]
+    cells = [row[1].strip() for row in table.rows]
+    assert cells == ["200 ms", "200 ms", "250 ms +25.0 %", "+25 %", "24 to 27 %"]
     (entry,) = shown.json()["trends"]
     assert [entry[x] for x in ("first", "last", "change", "ci95")] == [200, 250, 50, (48, 54)]
     assert entry["steps"] == [
@@ -112,9 +118,11 @@ def test_a_drift_is_neither_missed_nor_blamed_on_one_version(tmp_path, size, is_
         level_ms = 1000 + 500 * (share if is_drift else share > 0.5)
         np.savetxt(tmp_path / f"{i:02}.csv", level_ms * rng.lognormal(0, 0.2, 100))
     found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
-    headline, _, tables = HistoryReport(found).document().as_page()
+    headline, _, (table,) = HistoryReport(found).document().as_page()
     assert " rose by " in headline
-    assert ("with a step" in headline, len(tables)) == ((False, 1) if is_drift else (True, 2))
+    version_rows = table.rows[:size]
+    has_steps = any(cell.endswith("%") for row in version_rows for cell in row[1:])
+    assert ("with a step" in headline, has_steps) == (not is_drift, not is_drift)
 
 
 def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
@@ -157,8 +165,12 @@ def test_history_and_check_give_a_change_the_same_interval(tmp_path):
     rng, paths = np.random.default_rng(1), [tmp_path / "a.csv", tmp_path / "b.csv"]
     for path, level_ms in zip(paths, (1000, 3000), strict=True):
         np.savetxt(path, level_ms * rng.lognormal(0, 0.3, 50))
-    breaches = raftfast.check(measured=paths[1], against=paths[0]).breaches
-    assert breaches and all(x.change in str(raftfast.history(*paths)) for x in breaches)
+    verdict = raftfast.check(measured=paths[1], against=paths[0])
+    table = CheckReport(verdict._report).document().as_page().items[1]
+    column = table.header.index("95 % interval")
+    intervals = [row[column] for row in table.rows]
+    assert len(intervals) == len(verdict.breaches) > 0
+    assert all(" to " in x and x in str(raftfast.history(*paths)) for x in intervals)
 
 
 def test_a_version_without_any_leader_hides_no_step_of_the_mean(tmp_path):
@@ -172,9 +184,10 @@ def test_a_version_without_any_leader_hides_no_step_of_the_mean(tmp_path):
 def test_a_change_is_shown_only_if_a_bound_proves_it(tmp_path, only):
     for i in range(3):
         np.savetxt(tmp_path / f"{i}.csv", np.arange(200, 250 + i) + (0 if i == only else np.inf))
-    lines = str(raftfast.history(*sorted(tmp_path.glob("*.csv")))).splitlines()
-    row = next(x for x in lines if x.startswith("election_ms.p50  "))
-    assert row.endswith(" ?" if only else "at least +10.9 %")
+    shown = HistoryReport(raftfast.history(*sorted(tmp_path.glob("*.csv"))))
+    table = shown.document().as_page().items[0]
+    overall = next(row for row in table.rows if row[0] == "overall")
+    assert overall[table.header.index("election_ms.p50")] == ("?" if only else "at least +11 %")
 
 
 def test_the_plot_begins_with_the_headline_and_continues_with_the_largest_changes():

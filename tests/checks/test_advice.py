@@ -34,7 +34,7 @@ def test_a_larger_baseline_turns_13_against_10_per_cent_into_a_breach(check):
     check(f"--save b.json {option}")
     code, text = check(f"{SLOWER} {option}")
     assert code == 3
-    assert round(float(re.search(r"ms, \+([\d.]+) %", text)[1])) == 13
+    assert round(float(re.search(r"ms +\+([\d.]+) %", text)[1])) == 13
 
 
 @pytest.mark.follows("check again with more trials")

@@ -16,7 +16,7 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.checks.baselines.baseline import Baseline
-from tests.support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder, breached, rows
 from tests.support.command import ROOT, environment, raftfast
 from tests.support.time_limits import PATIENCE_S
 
@@ -62,9 +62,9 @@ def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_
     assert (done.returncode, "contradicts the event loop" in done.stderr) == (1, True)
     done = raftfast(*arguments, cwd=here.path, env=PURE | {"RAFTFAST_EVERY_EVENT": "1"})
     assert done.returncode == 3, done
-    assert "The scenario changed; " in done.stdout
-    assert "  breached   election_ms.mean +-1%" in done.stdout
-    assert done.stderr.startswith("raftfast: scenario lan: breached: election_ms.mean, ")
+    assert "The scenario changed." in done.stdout
+    assert re.search(r"election_ms.mean [^a-z]* ms .*? \+-1%", rows(done.stdout, "BREACHED"))
+    assert re.fullmatch("election_ms.mean, .* in lan", breached(done.stderr))
 
 
 def test_a_metric_without_a_threshold_is_reported_if_it_changes(here: Folder) -> None:
@@ -72,8 +72,7 @@ def test_a_metric_without_a_threshold_is_reported_if_it_changes(here: Folder) ->
     here.write(LAN + 'node.process_ms = 9\nthresholds = { "messages.mean" = "<= +900%" }\n')
     done = here.check("--against", "b.json", "--allow-changed", "-v")
     assert (done.code, done.err) == (0, "")
-    assert "  changed    election_ms.mean" in done.out
-    assert "% slower" in done.out
+    assert re.search(r"election_ms.mean (\d+ ms )+\+[\d.]+ %", rows(done.out, "CHANGED"))
 
 
 def test_a_baseline_is_small_and_reproducible(here: Folder) -> None:
@@ -117,7 +116,7 @@ def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
         here.write(slower + thresholds)
         done = here.check("--against", "b.json", "--allow-changed")
         assert done.code == code, done
-        assert ("breached: election_ms.mean" in done.err) is (code == 3)
+        assert ("election_ms.mean" in breached(done.err)) is (code == 3)
 
 
 @pytest.mark.slow
@@ -127,9 +126,9 @@ def test_the_wildcard_threshold_skips_a_metric_that_is_off(here: Folder) -> None
     for off in ("", '"lost.mean" = "off"\n'):
         here.write(text + off)
         done = here.check("--against", "b.json", "--allow-changed", "--verbose")
-        assert ("breached   lost.mean" in done.out) is not bool(off)
-        assert ("changed    lost.mean" in done.out) is bool(off)
-        assert "breached   campaigns.mean" in done.out
+        assert ("lost.mean" in rows(done.out, "BREACHED")) is not bool(off)
+        assert ("lost.mean" in rows(done.out, "CHANGED")) is bool(off)
+        assert " campaigns.mean" in rows(done.out, "BREACHED")
 
 
 def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> None:
@@ -144,11 +143,12 @@ def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> Non
     words = " ".join(done.out.split())
     assert done.code == 0
     assert "no threshold is breached, but 3 could not be decided" in words
-    assert "undecided leader_changes.mean <= 0.033 0 (0 to 0.384), about 110 more" in words
+    assert "leader_changes.mean (1) 0 0 to 0.384 <= 0.033" in rows(done.out, "UNDECIDED")
+    assert "(1) about 110 more" in words
     assert "no number of trials shows that a mean is 0; use needless_campaigns.max" in words
     assert "p99 needs at least 368 trials" in words
-    assert "ok leader_changes.mean" in " ".join(here.check("-n", 120).out.split())
-    assert "ok unavailable_ms.p99" in " ".join(here.check("-n", 368).out.split())
+    assert "leader_changes.mean" in rows(here.check("-n", 120).out, "OK")
+    assert "unavailable_ms.p99" in rows(here.check("-n", 368).out, "OK")
 
 
 def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder) -> None:
@@ -158,8 +158,8 @@ def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder)
     here.write(LAN + "cluster.down = [0, 1, 2]\n" + both)
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
-    assert "lan: breached: election_ms.mean, election_ms.p99" in done.err
-    assert "cluster.down: [] in the baseline, [0,1,2] now" in done.out
+    assert breached(done.err) == "election_ms.mean, election_ms.p99 and rate.censored in lan"
+    assert "Changed: cluster.down [] -> [0,1,2]" in done.out
 
 
 def test_a_threshold_of_a_missing_metric_keeps_the_defaults(here: Folder) -> None:
@@ -169,7 +169,7 @@ def test_a_threshold_of_a_missing_metric_keeps_the_defaults(here: Folder) -> Non
     here.write(text.replace('"paper"', '"paper"\nnode.process_ms = 20', 1))
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
-    assert "scenario lan: breached: " in done.err
+    assert breached(done.err).endswith(" in lan")
 
 
 @pytest.mark.slow
@@ -181,10 +181,10 @@ def test_throughput_is_advice_unless_a_threshold_says_otherwise(here: Folder) ->
     here.write(json.dumps(document), "b.json")
     done = here.check("--against", "b.json")
     assert (done.code, done.err) == (0, "") and "throughput" not in done.out
-    assert "advice     throughput" in here.check("--against", "b.json", "--verbose").out
+    assert "throughput" in rows(here.check("--against", "b.json", "--verbose").out, "ADVICE")
     here.write(LAN + '[scenario.thresholds]\nthroughput = ">= -50%"\n')
     done = here.check("--against", "b.json")
-    assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: throughput\n")
+    assert (done.code, breached(done.err)) == (3, "throughput in lan")
     here.write(LAN + '[scenario.thresholds]\nthroughput = ">= 1e-6"\n')
     assert here.check().code == 0
 
@@ -193,10 +193,9 @@ def test_a_violation_of_safety_determines_the_exit_code(here: Folder) -> None:
     here.write(UNSAFE + '[scenario.thresholds]\n"election_ms.p50" = "<= 1"\n')
     done = here.check("-n", 200)
     assert done.code == 1
-    assert "Safety violated" in done.out
-    assert (
-        "raftfast: scenario lan: safety violated: a leader without a majority of votes" in done.err
-    )
+    verdict = "FAILED: safety violated 200 times in lan (a leader without a majority of votes)"
+    assert verdict in done.out
+    assert verdict in done.err
 
 
 def test_a_failed_run_names_the_scenario(here: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -216,19 +215,20 @@ def test_saving_says_so_and_warns_only_of_what_will_stay_unchecked(here: Folder)
     (here.path / "raftfast.toml").write_text(
         f'{limits}[[scenario]]\nname = "a"\npreset = "etcd"', "utf-8"
     )
-    words = " ".join(here.check("--save", "b.json", "-n", 100).out.split())
-    assert "Baseline saved in b.json: 1 scenario; however, 1 threshold will stay unchecked" in words
-    assert re.search(r"saved election_ms.p50 <= \+5% 1\d{3} ms \(\d+ to \d+\)", words)
-    assert "unchecked leader_changes.mean" in words
+    report = here.check("--save", "b.json", "-n", 100, "--verbose").out
+    words = " ".join(report.split())
+    assert "however, 1 threshold will stay unchecked. Baseline saved in b.json: 1 scenario" in words
+    assert re.search(r"election_ms.p50 1\d{3} ms \d+ to \d+ ms \+5%", rows(report, "SAVED"))
+    assert "leader_changes.mean" in rows(report, "UNCHECKED")
     assert "no baseline" not in words
 
 
 @pytest.mark.parametrize(
     ("key", "named"),
     [
-        ("election-timeout=1200", "election-timeout: 1000 in the baseline, 1200 now"),
-        ("election_ms=[1200,2400]", "timeouts.election_ms: 1000..2000 in the baseline"),
-        ("election_ms=[1000,2000.0001]", "[1000, 2000] in the baseline, [1000, 2000.0001] now"),
+        ("election-timeout=1200", "Changed: election-timeout 1000 -> 1200"),
+        ("election_ms=[1200,2400]", "Changed: timeouts.election_ms 1000..2000 ->"),
+        ("election_ms=[1000,2000.0001]", "[1000, 2000] -> [1000, 2000.0001]"),
     ],
 )
 def test_a_change_is_named_as_the_user_gave_it(here: Folder, key: str, named: str) -> None:
@@ -272,7 +272,7 @@ def test_a_baseline_of_another_version_is_compared(here: Folder) -> None:
     assert (done.code, "Nothing changed" in done.out) == (0, True)
     document["scenarios"]["lan"]["digest"] = "0" * 64
     here.write(json.dumps(document), "b.json")
-    assert "raftfast: 0.0.9 in the baseline, " in here.check("--against", "b.json").out
+    assert "Changed: raftfast 0.0.9 -> " in here.check("--against", "b.json").out
 
 
 def test_files_are_compared_by_their_contents(here: Folder) -> None:
@@ -305,10 +305,10 @@ def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
     here.write(LAN + "timeouts.election_ms = [120, 240]\n" + gate)
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (0, "")
-    assert "timeouts.election_ms: 150..300 in the baseline, 120..240 now" in done.out
+    assert "Changed: timeouts.election_ms 150..300 -> 120..240" in done.out
     here.write(LAN + "timeouts.election_ms = [200, 400]\n" + gate)
     done = here.check("--against", "b.json", "--allow-changed")
-    assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: election_ms.p50\n")
+    assert (done.code, breached(done.err)) == (3, "election_ms.p50 in lan")
 
 
 @pytest.mark.slow
@@ -371,4 +371,4 @@ def test_scenarios_missing_in_the_file_are_reported(here: Folder) -> None:
     from raftfast.cli import main
 
     assert main(["check", "--against", "b.json"]) == 0
-    assert "in b.json, but not in the check file: wan\n" in here.capsys.readouterr().err
+    assert "the check was not given wan of the baseline" in here.capsys.readouterr().err

@@ -17,6 +17,7 @@ import pytest
 from click import Context
 
 from raftfast import Scenario, run
+from raftfast._util.wording import joined
 from raftfast.checks import checklist, key_lines
 from raftfast.checks.baselines.record import Record, changes
 from raftfast.checks.baselines.throughput import Throughput
@@ -25,7 +26,7 @@ from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
 from raftfast.output.reports.check.annotations import ANNOTATIONS_MAX, describe_changes
 from raftfast.scenarios.systems.settings import known
-from tests.support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder, breached
 from tests.support.command import raftfast as run_command
 
 NAMED = LAN.replace('"lan"', '"a|b, 100%: <&> \U0001f600"')
@@ -75,39 +76,37 @@ def test_csv_has_a_row_per_result(here: Folder) -> None:
 def test_without_thresholds_none_is_reported_to_hold(here: Folder) -> None:
     here.save(LAN + "[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json")
-    assert (
-        "\nNothing changed (the digests match the baseline); there are no thresholds.\n" in done.out
-    )
+    assert done.out == "PASSED: there are no thresholds. Nothing changed in 1 scenario.\n"
     here.write(LAN + "node.process_ms = 30\n[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json", "--allow-changed")
     assert (done.code, done.err) == (0, "")
-    assert "\nThe scenario changed; there are no thresholds.\n" in done.out
+    assert "\nPASSED: there are no thresholds. The scenario changed.\n" in done.out
 
 
 def test_a_metric_that_breaches_two_thresholds_is_named_once(here: Folder) -> None:
     here.write(LAN + "[scenario.thresholds]\n'election_ms.p99' = ['<= 3', '<= 4']\n")
     done = here.check()
-    assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: election_ms.p99\n")
+    assert (done.code, breached(done.err)) == (3, "election_ms.p99 in lan")
 
 
 def test_the_title_has_the_trials_of_all_scenarios(here: Folder) -> None:
     here.write(LAN + GATE)
-    assert ", 2,000 trials (" in here.check().out.partition("\n")[0]
+    assert ", 2,000 trials (" in here.check("--verbose").out.partition("\n")[0]
     here.write(LAN + GATE + "[[scenario]]\nname = 'b'\n")
-    assert ", 4,000 trials in total (" in here.check().out.partition("\n")[0]
+    assert ", 4,000 trials in total (" in here.check("--verbose").out.partition("\n")[0]
 
 
 def test_markdown_has_one_table(here: Folder) -> None:
     _slower(here, NAMED + GATE)
     done = here.check(*SLOWER, "--format", "md")
-    lines = done.out.splitlines()
-    assert lines[0].startswith("**The scenario changed; 2 thresholds are breached.**")
+    lines = done.out.partition("<details>")[0].splitlines()
+    assert lines[0].startswith("**FAILED: 2 thresholds are breached. The scenario changed.**")
     rows = [line for line in lines if line.startswith("|")]
-    assert {len(re.split(r"(?<!\\)\|", row)) for row in rows} == {8}
+    assert {len(re.split(r"(?<!\\)\|", row)) for row in rows} == {9}
     assert r"a\|b, 100%: \<&> " in rows[2]
     assert "| `election_ms.p50` |" in rows[2]
-    assert rows[2].endswith("| `<= +5%` | **breached** |")
-    assert any("timeouts.election" in line and line.startswith("Changed in ") for line in lines)
+    assert rows[0].startswith("| **BREACHED** |") and rows[2].endswith("| +5% |")
+    assert any("timeouts.election" in line and line.startswith("Changed: ") for line in lines)
 
 
 def test_json_is_what_github_action_benchmark_reads(here: Folder) -> None:
@@ -204,8 +203,9 @@ def test_github_gets_a_summary_and_an_annotation_at_the_changed_key(
     assert found.startswith(f"{start}timeouts.election_ms 150..300 -> 200..400: election time ")
     assert re.search(r"\(mean\) \d+\.\d ms instead of \d+\.\d; .*; \d+ more metrics$", found)
     summary = (here.path / "summary.md").read_text(encoding="utf-8")
-    assert summary.startswith("before\n**The scenario changed; ")
-    assert summary.count("**breached**") == int(re.findall(r"(\d+) thresholds are", summary)[0])
+    assert summary.startswith("before\n**FAILED: ")
+    breaches = re.split(r"\| \*\*[A-Z]+\*\* \||<details>", summary)[1]
+    assert breaches.count("| `") == int(re.findall(r"(\d+) thresholds are", summary)[0])
     assert summary.endswith("\n\n")
 
 
@@ -316,7 +316,8 @@ def test_a_breach_is_reported_even_if_the_summary_cannot_be_written(
     assert done.err.splitlines() == [
         "raftfast: GITHUB_STEP_SUMMARY: no/summary.md: cannot be written (No such file or "
         "directory), so there is no step summary",
-        "raftfast: scenario lan: breached: election_ms.p99.9",
+        "raftfast: FAILED: 1 threshold is breached; also, 1 threshold could not be checked (there "
+        "is no baseline). Breached: election_ms.p99.9 in lan.",
     ]
 
 
@@ -372,9 +373,7 @@ def test_the_template_finds_a_mistake_in_each_scenario(here: Folder) -> None:
         here.write(text.replace(before, after))
         done = here.check(*SLOWER)
         assert done.code == 3, mistake
-        assert done.err.splitlines() == [
-            f"raftfast: scenario {name}: breached: {', '.join(metrics)}" for name in names
-        ]
+        assert breached(done.err) == f"{joined(metrics)} in {joined(names)}"
 
 
 @pytest.mark.slow

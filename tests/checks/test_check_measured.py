@@ -15,7 +15,7 @@ import pytest
 from raftfast import InputError, check
 from raftfast.checks.checklist import template
 from raftfast.cli import main
-from tests.support.checks import LAN, Folder
+from tests.support.checks import LAN, Folder, breached, rows
 
 MEASURED = "measured elections"
 
@@ -45,11 +45,13 @@ def _write(folder: Folder, name: str, times: Sequence[str]) -> None:
 def test_slower_elections_fail_without_a_file_of_scenarios(here: Folder) -> None:
     done = here.check("--measured", "after.csv", "--against", "b.json", "--junit", "j.xml")
     assert done.code == 3
-    breached = "election_ms.mean, election_ms.p50, election_ms.p95"
-    assert done.err == f"raftfast: {MEASURED}: breached: {breached}\n"
-    assert done.out.startswith("Check of measured elections against b.json")
-    assert f"\n{MEASURED}: 300; 300 in the baseline\n  ok         rate.censored" in done.out
-    assert "\n  breached   election_ms.mean <= +0%" in done.out
+    metrics = "election_ms.mean, election_ms.p50 and election_ms.p95"
+    assert breached(done.err) == f"{metrics} in {MEASURED}"
+    assert "election_ms.mean" in rows(done.out, "BREACHED")
+    verbose = here.check("--measured", "after.csv", "--against", "b.json", "--verbose").out
+    assert verbose.startswith("Check of measured elections against b.json")
+    assert f"\n{MEASURED}: 300; 300 in the baseline\n" in verbose
+    assert "rate.censored" in rows(verbose, "OK")
     assert all(len(line) <= 80 for line in done.out.splitlines())
     (suite,) = ElementTree.parse("j.xml").getroot()
     assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "4", "3")
@@ -62,8 +64,9 @@ def test_elections_that_are_no_slower_pass(here: Folder) -> None:
     assert "::warning" not in done.out
     _write(here, "faster.csv", _elections(0.9, 3))
     done = here.check("--measured", "faster.csv", "--against", "b.json")
-    assert done.code == 0
-    assert done.out.count("  ok  ") == 4
+    assert (done.code, done.out) == (0, f"PASSED: all thresholds hold. Checked 300 {MEASURED}.\n")
+    done = here.check("--measured", "faster.csv", "--against", "b.json", "--verbose")
+    assert rows(done.out, "OK").count(" +0") == 4
 
 
 def test_undecided_says_how_many_elections_are_missing(here: Folder) -> None:
@@ -79,9 +82,9 @@ def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
     both = ("--measured", "before.csv", "--measured", "after.csv")
     assert here.check(*both, "--save", "both.json").code == 0
     assert len(json.loads(Path("both.json").read_text("utf-8"))["measured_ms"]) == 600
-    done = here.check("--measured", "before.csv", "--against", "both.json")
+    done = here.check("--measured", "before.csv", "--against", "both.json", "--verbose")
     assert done.code == 0
-    assert "Nothing changed in 1 scenario (the digests match the baseline); " in done.out
+    assert "Nothing changed in 1 scenario." in " ".join(done.out.split())
     assert "\nlan: nothing changed" in done.out
     assert f"{MEASURED}: 300; 600 in the baseline" in done.out
     done = here.check("--against", "both.json")
@@ -127,7 +130,7 @@ def test_the_example_has_the_default_thresholds(here: Folder) -> None:
     here.write(template().partition("\n[[scenario]]")[0])
     done = here.check("--measured", "after.csv", "--against", "b.json")
     assert done.code == 3
-    assert done.out.count("<= +0%") == 3
+    assert rows(done.out, "BREACHED").count("+0%") == 3
 
 
 @pytest.mark.parametrize(

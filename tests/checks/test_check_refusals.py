@@ -96,7 +96,7 @@ def test_an_unused_baseline_is_reported(here: Folder, capsys: pytest.CaptureFixt
     here.write("thresholds.'election_ms.p99' = '<= 9999'\n" + one("trials = 100"))
     here.write("{}", "baseline.json")
     assert main(["check"]) == 0
-    said = "raftfast: baseline.json is not used; to use it, add --against baseline.json\n"
+    said = "To use the baseline, add --against baseline.json\n"
     assert said in capsys.readouterr().err
     assert here.check().err == ""
 

@@ -189,9 +189,19 @@ def test_check_and_compare_print_the_same_interval(tmp_path):
     metrics = "--metrics=election_ms.mean,election_ms.p50,election_ms.p95"
     compared = command("compare", "1.txt", "2.txt", metrics, cwd=tmp_path).stdout
     command("check", "--measured", "1.txt", "--save", "b.json", cwd=tmp_path)
-    checked = command("check", "--measured", "2.txt", "--against", "b.json", cwd=tmp_path).stdout
-    intervals = re.findall(r"% \((\S+ to \S+ %)\)", checked)
-    assert len(intervals) == 3 and all(interval in compared for interval in intervals)
+    checked = command(
+        "check", "--measured", "2.txt", "--against", "b.json", "-v", cwd=tmp_path
+    ).stdout
+
+    def intervals(report):
+        ends = re.findall(r"([-+]?[\d.]+) to ([-+]?[\d.]+) %", report)
+        return [(float(low), float(high)) for low, high in ends]
+
+    assert len(intervals(checked)) == 3
+    # `check` rounds to two digits, so it may lack the decimal that `compare` has.
+    for interval in intervals(checked):
+        rounding = 0.5 if max(map(abs, interval)) >= 10 else 0
+        assert pytest.approx(interval, abs=rounding) in intervals(compared)
 
 
 def test_the_yardstick_of_stored_throughputs_stays_the_same(monkeypatch):

@@ -50,11 +50,11 @@ PULL_REQUEST = """
 EXPECTED = {
     "A benchmark suite": (
         3,
-        "test[changed] 1.00 s 1.30 s +30.0 % breached test[removed] 1.00 s removed "
-        "test[added] 1.00 s new test[kept] 1.02 s 1.04 s +2.0 % ok",
+        "test[changed] min 1 s 1.3 s +30 % +15% REMOVED test[removed] min 1 s "
+        "NEW test[added] min 1 s --verbose adds 1 row within the limits.",
     ),
     "Measured elections": (0, "Nothing changed in 2 scenarios"),
-    "criterion": (3, "threads.2 1.00 s 1.30 s +30.0 % breached threads.1 1.02 s 1.04 s +2.0 % ok"),
+    "criterion": (3, "threads.2 min 1 s 1.3 s +30 % +15% --verbose adds 1 row within the limits."),
 }
 """The exit code of each section's script, and a part of its output."""
 

@@ -198,7 +198,7 @@ def test_the_generated_check_notices_that_vote_requests_are_not_repeated():
     Path("raft.toml").write_text(cluster)
     done = command("check", "--against=b.json", "--allow-changed", "-j1", cwd=Path.cwd())
     assert done.returncode == 3
-    assert "failover with message loss: breached" in done.stderr
+    assert "Breached: election_ms.mean in message loss." in done.stderr
 
 
 @pytest.mark.parametrize("template", ["{0} * ({1})", "({1}) * {0}", "({1}) * {0} * 1 + 0 * ({1})"])

@@ -27,7 +27,7 @@ OUTPUTS = {
     "strategies slots --format md": "Definition",
     "run -n 5 --samples s.parquet": "5 trials",
     "run -n 5 -p formula=200": "strategy 200",
-    "check rejoin -n 5 --save b.json": "rejoin: digest",
+    "check rejoin -n 5 --save b.json -v": "rejoin: digest",
     f"check {ETCD} -p limit_ms=1000 --threshold over_9s<=1% --threshold rate.censored=off": (
         "trials reached their limit"
     ),

@@ -112,7 +112,7 @@ def test_every_setting_can_be_swept_under_its_own_name():
 
 def test_a_gate_groups_by_each_column_of_per():
     line = "check --measured after.csv --against before.csv --column same_ms --per host --per zone"
-    assert "host=h1, zone=z2" in shell(line).stdout
+    assert "host=h1, zone=z2" in shell(f"{line} --verbose").stdout
 
 
 def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():

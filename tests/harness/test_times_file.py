@@ -73,7 +73,8 @@ def test_failovers_and_stalls_are_gated_side_by_side(tmp_path):
     assert command("check", *before, "--save", "b.json", cwd=tmp_path).returncode == 0
     assert command("check", *before, "--against", "b.json", cwd=tmp_path).returncode == 0
     done = command("check", *after, "--against", "b.json", cwd=tmp_path)
-    assert (done.returncode, done.stderr.splitlines()[-1].split()[-1]) == (3, "rate.leader_changed")
+    assert done.returncode == 3
+    assert done.stderr.endswith("rate.leader_changed in measured elections: stalls.\n")
     assert (
         "more often in s1.csv"
         in command("compare", "s0.csv", "s1.csv", "--plot", "s.svg", cwd=tmp_path).stdout

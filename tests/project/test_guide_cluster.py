@@ -107,9 +107,9 @@ def test_too_many_places_are_refused_with_a_list_that_works():
 @pytest.mark.parametrize(
     ("file", "old", "new", "words"),
     [
-        ("cluster.toml", '"6 days"', '"1 day"', "every_ms: 6 days in the baseline, "),
-        ("cluster.toml", "p99 = 9", "p99 = 12", "node.persist_ms.p99: 9 in the baseline, 12 now"),
-        ("pauses.csv", "400", "410", "scenario.event[0].for_ms.samples: a file with contents"),
+        ("cluster.toml", '"6 days"', '"1 day"', "every_ms 6 days -> "),
+        ("cluster.toml", "p99 = 9", "p99 = 12", "node.persist_ms.p99 9 -> 12"),
+        ("pauses.csv", "400", "410", "scenario.event[0].for_ms.samples a file with contents"),
     ],
 )
 def test_a_check_names_the_field_that_changed(file, old, new, words):

@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -239,7 +240,8 @@ def test_every_command_reports_a_tripled_primary_metric(
     run_command("check", *slow, "--save", "slow.json")
     code, text = run_command("check", *slow, "--against", "fast.json", "--allow-changed")
     assert code == 3
-    assert f"breached {main_time}.mean" in text
+    breached_rows = re.split("UNDECIDED|FAILED", text.partition("BREACHED")[2])[0]
+    assert f"{main_time}.mean" in breached_rows
     assert "rose by" in run_command("history", "fast.json", "slow.json")[1]
     trends = raftfast.history("fast.json", "slow.json").trends
     assert f"{main_time}.mean" in [trend.metric for trend in trends if trend.steps]

@@ -20,7 +20,6 @@ NOT_FOLLOWED = {
         "{3,}|~{3,}",  # the pattern of a code fence
         "cannot be written",
         "not a baseline of",
-        "--strict: {}",
         "it runs `raftfast check`",
         "only the last -p",
         "etcd's --election-timeout",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -15,6 +16,18 @@ trials = 2000
 name = "lan"
 preset = "paper"
 """
+
+
+def rows(report: str, status: str) -> str:
+    """Return the rows of a report's table that have a status such as "BREACHED", in one line."""
+    group = re.search(rf"^{status}\b.*\n((?:(?![A-Z]+\b|\(\d).+\n)*)", report, re.M)
+    return " ".join(group[1].split()) if group else ""
+
+
+def breached(stderr: str) -> str:
+    """Return the breaches that a failed check names on stderr, such as "election_ms.p99 in lan"."""
+    named = re.search(r"^raftfast: FAILED: .* Breached: (.*)\.$", stderr, re.M)
+    return named[1] if named else ""
 
 
 class Done(NamedTuple):

@@ -479,8 +479,9 @@ def miss_of(cell, outcome):
     if outcome.code not in allowed:
         return f"exit code {outcome.code}"
     for line in outcome.text.splitlines():
-        blames_neighbour = "Append" in line or "Snapshot" in line
-        if cell.has_many and blames_neighbour and ": breached: " in line:
+        _, _, named = line.partition("Breached: ")
+        blames_neighbour = "Append" in named or "Snapshot" in named
+        if cell.has_many and blames_neighbour:
             return "an unchanged neighbour is blamed"
     is_missing = cell.sabotage == "gone" and outcome.code != PASSED
     if is_missing and VICTIM not in outcome.text:

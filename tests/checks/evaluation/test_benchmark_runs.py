@@ -1,6 +1,7 @@
 """Folders of benchmark runs in `check`, `compare` and `history`."""
 
 import json
+import re
 from itertools import pairwise
 from pathlib import Path
 
@@ -41,10 +42,10 @@ def test_every_command_judges_the_runs_of_every_tool(tool):
     row = "BenchmarkB 10.0 ms 13.9 ms +39.0 %"
     for against in ("old/", "base.json"):
         assert check(measured=Path("noisy"), against=against, strict=True)
-        code, text = said(f"check --measured slow --against {against}")
+        code, text = said(f"check --measured slow --against {against} --verbose")
         assert code == 3
-        assert f"verdict {row} breached BenchmarkA 2.00 us 2.00 us 0.0 % ok" in text
-        assert "min <= +15%" in text
+        assert "BREACHED metric before now change limit BenchmarkB min 10 ms 13.9 ms +39 %" in text
+        assert "+15% OK BenchmarkA min 2 us 2 us 0.0 % +15%" in text
         assert "elections" not in text
         assert f"{row} slower slow BenchmarkA" in said(f"history {against} slow/")[1]
     assert f"verdict {row} slower" in said("compare old slow")[1]
@@ -60,7 +61,6 @@ def test_more_runs_decide_an_undecided_benchmark():
     assert said(f"check {folder('more-new', (13, 14, 15) * 2)} --against {old}")[0] == 3
 
 
-@pytest.mark.follows("--threshold sets another")
 @pytest.mark.parametrize(
     ("threshold", "code"),
     [
@@ -145,7 +145,6 @@ def test_too_few_runs_leave_the_check_incomplete(levels, words):
     assert words in str(verdict)
 
 
-@pytest.mark.follows("with its interval, add --verbose")
 def test_single_files_keep_their_exit_code_but_name_the_noise():
     folder("a", tool=autosave)
     lines = {
@@ -161,7 +160,7 @@ def test_single_files_keep_their_exit_code_but_name_the_noise():
         assert "run cannot tell a change from noise" in text
         assert "give a folder" in text
         assert "not be checked" not in text
-    assert "+20.0 % (+" in said("check a/2.out --against a/0.out --verbose")[1]
+    assert re.search(r"\+20 % \d+ to \d+ %", said("check a/2.out --against a/0.out")[1])
 
 
 def test_an_autosave_is_described_and_stored_as_a_summary():

@@ -306,7 +306,8 @@ def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, caps
     here.write(text + "clients.deadline_ms = 8000")
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3, done
-    assert "lan: leases changed" in done.out
+    assert "The scenario changed." in done.out
+    assert "lan: leases changed" in here.check("--against", "b.json", "--allow-changed", "-v").out
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,34 @@
+"""Names the scenarios and benchmarks in the report of a check."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from raftfast._util.wording import joined
+from raftfast.checks.check_run import CheckRun
+from raftfast.checks.guards import short_guard_names
+from raftfast.output.reports.compare.benchmark_table import short_names
+
+_NAMED_MAX = 4
+
+
+def short_titles(run: CheckRun) -> dict[str, str]:
+    """Return the name that the report uses for the title of each part."""
+    titles = {part.title: part.title for part in run.parts}
+    guards = short_guard_names([checked.name for checked in run.checked])
+    for checked in run.checked:
+        if checked.entry.is_guard and checked.name in guards:
+            titles[checked.name] = guards[checked.name]
+    benchmarks = [part.title for part in run.benchmarks] + [name for name, _ in run.removed]
+    return titles | dict(zip(benchmarks, short_names(benchmarks), strict=True))
+
+
+def name_list(names: Sequence[str]) -> str:
+    """List the first few names, and count the others."""
+    if len(names) > 1:
+        # Without quotes, a comma in a name would look like the end of that name.
+        names = [f'"{name}"' if ", " in name else name for name in names]
+    # Show one extra name, because it takes no more room than "1 more".
+    if len(names) <= _NAMED_MAX + 1:
+        return joined(names)
+    return joined([*names[:_NAMED_MAX], f"{len(names) - _NAMED_MAX} more"])

@@ -16,7 +16,8 @@ with tempfile.TemporaryDirectory() as folder:
     for example in examples:
         print("$", example, flush=True)
         status = subprocess.call(example, shell=True, cwd=folder, stdout=subprocess.DEVNULL)
-        assert status == (3 if "--against" in example else 0)  # The check shows a regression.
+        shows_regression = "--allow-changed" in example
+        assert status == (3 if shows_regression else 0)
     for code in re.findall(r"^```python\n(.*?)^```", text, re.M | re.S):
         subprocess.run(["python", "-c", code], check=True, cwd=folder, stdout=subprocess.DEVNULL)
     for plot in re.findall(r"--plot (\S+)", text):

@@ -316,7 +316,7 @@ def test_a_breach_is_reported_even_if_the_summary_cannot_be_written(
     assert done.err.splitlines() == [
         "raftfast: GITHUB_STEP_SUMMARY: no/summary.md: cannot be written (No such file or "
         "directory), so there is no step summary",
-        "raftfast: FAILED: 1 threshold is breached; also, 1 threshold could not be checked (there "
+        "raftfast: FAILED: 1 threshold is breached; also, 2 thresholds could not be checked (there "
         "is no baseline). Breached: election_ms.p99.9 in lan.",
     ]
 

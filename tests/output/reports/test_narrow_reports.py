@@ -87,7 +87,9 @@ def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch
         items = [item for section in shown.document(medium).sections for item in section]
         for one in (item for item in items if isinstance(item, Table)):
             keys = [tuple(row[k] for k in one.keys) for row in one.rows]
-            assert len(set(keys)) == len(keys) or "threshold" in one.header, text
+            # A line with only a name heads the rows below it, and may recur under each status.
+            named = [key for key, row in zip(keys, one.rows, strict=True) if any(row[1:])]
+            assert len(set(named)) == len(named) or "threshold" in one.header, text
             for row, row_keys in zip(one.rows, keys, strict=True):
                 assert has_line_with(text, row_keys), (row_keys, text)
                 needed = " ".join(cell for k, cell in enumerate(row) if k not in one.spare)

@@ -21,7 +21,6 @@ from raftfast.checks.baselines.baseline import ReadTimes
 from raftfast.checks.checklist import DEFAULT_FILE, Checklist
 from raftfast.comparisons.elections import Elections
 from raftfast.comparisons.measurements.benchmark_origins import origin_notes
-from raftfast.comparisons.measurements.benchmark_outliers import without_outliers
 from raftfast.comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
 from raftfast.comparisons.measurements.election_files import joined_elections, read_files
 from raftfast.comparisons.measurements.moved_tests import with_latest_paths
@@ -30,7 +29,7 @@ from raftfast.statistics.metric import single_metric
 from .commit_runs import add_file_trends, expand_to_files, mark_reruns, merge_reruns
 from .result import History, Trend, Version
 from .stored_runs import in_numeric_order, stored_runs
-from .tracked_metrics import trends
+from .tracked_metrics import measured_runs, trends
 from .versions import of_file, versions_in_git
 
 
@@ -161,10 +160,7 @@ def _labels(paths: Sequence[str]) -> Sequence[str]:
 def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
     """Yield notes on noise, on trends that cover fewer versions, and on leaderless elections."""
     if len(versions) > 1:
-        measured = [version.measured for version in versions]
-        sides = without_outliers(measured, (version.name for version in versions))
-        all_elections = [elections for side in sides for elections in side.values()]
-        yield from noise_notes([all_elections])
+        yield from noise_notes([measured_runs(versions)])
     yield from origin_notes({version.name: version.measured.values() for version in versions})
     yield from _late_benchmark_notes(versions, all_trends)
     yield from _outlier_notes(versions, all_trends)

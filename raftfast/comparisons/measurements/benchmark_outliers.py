@@ -63,6 +63,11 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
     return [f"the means leave out {counted(len(outliers), 'outlier')} ({listed(outliers)})"]
 
 
+def outlier_notes(sides: Iterable[Elections]) -> list[str]:
+    """Return `outlier_clauses` as sentences."""
+    return [f"{clause[0].upper()}{clause[1:]}." for clause in outlier_clauses(sides)]
+
+
 def _rounds(times: Elections) -> _Rounds | None:
     if not times.method.tool or times.method.is_folder or times.failures:
         return None

@@ -18,6 +18,7 @@ from raftfast.tuning.output.findings import diagnosis
 from raftfast.tuning.output.report import TuningReport
 from raftfast.tuning.recommendation import Objective, Option, Recommendation
 from tests.output.content import assert_says
+from tests.support.command import raftfast as run_command
 
 ETCD = Scenario.from_dict({"preset": "etcd-3.5", "clients": {"lease": "kubernetes"}})
 BEAT = {"heartbeat-interval": 100}
@@ -117,6 +118,16 @@ def test_only_an_assumed_rate_of_crashes_gets_a_hint():
     assert_says(report("keep", crashes_source="assumed"), assumed)
     assert_says(report("keep"), "The estimates are for 1 crash a month.", ["--crashes"])
     assert_says(report("no rate", crashes_source="assumed"), "Keep 1000 ms", ["crash a month"])
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.follows("give yours with --crashes")
+def test_the_rate_of_crashes_follows_its_option():
+    done = run_command(
+        "tune", "etcd", "--stalls", "1/day", "--stall-ms", "50", "--crashes", "4/month"
+    )
+    assert "The estimates are for 4.0 crashes a month." in " ".join(done.stdout.split())
 
 
 def test_a_leader_that_outlasts_the_simulation_may_have_shared_its_stalls():

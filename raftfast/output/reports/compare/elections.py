@@ -265,7 +265,7 @@ class FilesReport(Report):
         if need_correction_note(row for other in self.others for row in self._shown(other)):
             yield CORRECTION_NOTE
         yield from origin_notes({side.name: [side.measured] for side in self.compared.sides})
-        yield from noise_notes([[side.measured for side in self.compared.sides]])
+        yield from noise_notes([self.measured_sides()])
         first, *others = self.compared.sides
         for other in others:
             if conflict := first.measured.method.conflict(other.measured.method):
@@ -285,6 +285,9 @@ class FilesReport(Report):
                     f"{first.name} and {other.name} did not both try writes at the same interval, "
                     "so committed_ms is not compared."
                 )
+
+    def measured_sides(self) -> list[Elections]:
+        return [side.measured for side in self.compared.sides]
 
     def _sizes(self) -> str:
         sizes = []

@@ -52,3 +52,9 @@ def assert_fits(figure):
             if labels and not isinstance(axis.get_major_locator(), FixedLocator):
                 assert len({x.get_text() for x in labels if x in drawn}) >= 2, axis.label
     return drawn
+
+
+def subtitle(figure):
+    """Return the subtitle on one line, or "" if the figure has none."""
+    texts = [text.get_text() for text in figure.artists if text.get_label() == style.SUBTITLE]
+    return " ".join("".join(texts).split())

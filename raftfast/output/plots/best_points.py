@@ -13,6 +13,7 @@ from matplotlib.figure import Figure
 from raftfast._util.array_types import Floats
 from raftfast._util.wording import number, shorten
 from raftfast.comparisons.metrics import is_rate
+from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, PointRow
 from raftfast.sweeps.analysis.bins import is_logarithmic
@@ -23,7 +24,6 @@ from .style import (
     COLOURS,
     FAINT,
     metric_name,
-    new_figure,
     new_panels,
     plain_log_axis,
     series_styles,
@@ -31,6 +31,7 @@ from .style import (
     style,
     with_unit,
 )
+from .sweep_caption import Caption
 from .sweep_columns import Dimension, series_name, value_label
 from .tooltips import explain
 
@@ -43,22 +44,20 @@ _CHARACTER_WIDTH, _LINE_HEIGHT = 0.01, 0.06
 
 
 @style()
-def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
-    """Draw the best point of each group with its interval, and write its configuration beside it.
-
-    `title` and `facts` are passed to `new_figure`.
-    """
-    facts += "".join(f"; only {point_filter}" for point_filter in ranking.where)
+def draw_best_per(ranking: BestPoints, caption: Caption) -> Figure:
+    """Draw the best point of each group with its interval, and its configuration beside it."""
     groups = ranking.groups
     if len(groups) > _ROWS_MAX:
-        facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
+        caption = caption.with_note(
+            f"The plot shows {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced."
+        )
         groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
     if ranking.shows_ranges and any(ranking.ranges_of(group.region) for group in groups):
-        return _draw_regions(ranking, groups, title, facts)
+        return _draw_regions(ranking, groups, caption)
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
     if ranking.ends:
-        facts += "; with 95 % intervals"
-    figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
+        caption = caption.with_legend("with 95 % intervals")
+    figure = caption.new_figure(1.9 + 0.3 * max(4, len(groups)))
     axes = new_panels(figure)
     values, *interval = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
     places = np.arange(len(groups), dtype=np.float64)
@@ -86,12 +85,12 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     return figure
 
 
-def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, facts: str) -> Figure:
+def _draw_regions(ranking: BestPoints, groups: Sequence[Group], caption: Caption) -> Figure:
     """Draw the range of the first sampled key as a bar for each group."""
     key = ranking.regions[0]
     ranges = [ranking.ranges_of(group.region) for group in groups]
     spans = {row: values[key] for row, values in enumerate(ranges) if values}
-    figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
+    figure = caption.new_figure(1.9 + 0.3 * max(4, len(groups)))
     axes = new_panels(figure)
     low, high = np.array(list(spans.values())).T
     axes.barh(list(spans), high - low, 0.5, low, color=COLOURS[0])
@@ -128,26 +127,22 @@ def _region_label(region: Region | None, ranking: BestPoints) -> str:
 
 
 @style()
-def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: str) -> Figure:
-    """Draw all ranked points as a scatter plot, and connect the non-dominated points of each group.
-
-    `title` and `facts` are passed to `new_figure`.
-    """
+def draw_frontier(result: SweepResult, ranking: BestPoints, caption: Caption) -> Figure:
+    """Draw all ranked points, and connect the non-dominated points of each group."""
     assert ranking.frontier is not None
     names = ranking.by, ranking.frontier
-    facts += "".join(f"; only {point_filter}" for point_filter in ranking.where)
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     for name in names:
         chosen &= ~inapplicable_mask(result, name)
     x, y = (result[name][chosen] * _factor(name) for name in names)
     if x.size > len(ranking.rows):
-        facts += "; grey: nearby dominated points"
-    figure = new_figure(title, facts)
+        caption = caption.with_legend("grey: nearby dominated points")
+    figure = caption.new_figure()
     groups = [group for group in ranking.groups if group.rows]
     labels = [series_name(result.spec, ranking.by, ranking.where)]
     if len(groups) > 1:
         labels = [_label(group.values, ranking.per) for group in groups]
-    prefix = f"{_names(ranking.per)} = " if len(groups) > 1 else ""
+    prefix = f"{' / '.join(map(short_name, ranking.per))} = " if len(groups) > 1 else ""
     looks = series_styles([prefix + label for label in labels])
     axes = new_panels(figure)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
@@ -262,7 +257,7 @@ def _numbers(rows: Sequence[PointRow], name: str) -> Floats:
 
 
 def _names(keys: Sequence[str]) -> str:
-    return shorten(" / ".join(map(short_name, keys)), 2 * _LABEL_MAX)
+    return shorten(" / ".join(map(key_label, keys)), 2 * _LABEL_MAX)
 
 
 def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:

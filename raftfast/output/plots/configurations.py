@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 from raftfast._util.array_types import Floats
 from raftfast._util.wording import number
 from raftfast._util.wrapping import fill
-from raftfast.scenarios.keys.short_keys import short_name
+from raftfast.scenarios.keys.labels import key_label
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
 from raftfast.sweeps.analysis.decision.limits import Limit
@@ -24,11 +24,11 @@ from .style import (
     WIDTH_IN,
     has_given_axes,
     limit_x_ticks,
-    new_figure,
     new_panels,
     plain_log_axis,
     style,
 )
+from .sweep_caption import Caption
 from .tooltips import explain
 
 _LIMIT_COLOUR = COLOURS[1]
@@ -63,7 +63,7 @@ class Labels(NamedTuple):
 
 @style()
 def draw_configurations(
-    recommendation: SweepRecommendation, labels: Labels, title: str, facts: str
+    recommendation: SweepRecommendation, labels: Labels, caption: Caption
 ) -> Figure:
     """Draw each configuration's values in all conditions, and its worst value per constraint."""
     rows = list(labels.configurations)
@@ -71,13 +71,13 @@ def draw_configurations(
     longest = max(map(len, labels.configurations.values()))
     label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
     width_in = WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1)
-    figure = new_figure(title, facts, 2.7 + 0.26 * max(4, len(rows)), width_in=width_in)
+    figure = caption.new_figure(2.7 + 0.26 * max(4, len(rows)), width_in)
     ratios = [2] + [1] * len(limits)
     panels = new_panels(figure, 1, len(ratios), sharey=True, squeeze=False, width_ratios=ratios)[0]
     main, *others = panels
     main.set_ylim(len(rows) - 0.5, -0.5)
     main.set_yticks(range(len(rows)), list(labels.configurations.values()))
-    main.set_ylabel(_wrapped(" / ".join(map(short_name, labels.choices)), 16 + 3 * len(rows)))
+    main.set_ylabel(_wrapped(" / ".join(map(key_label, labels.choices)), 16 + 3 * len(rows)))
     _draw_metric(main, recommendation, labels)
     for axes, limit in zip(others, limits, strict=True):
         _draw_constraint(axes, recommendation, limit, labels)

@@ -1,7 +1,6 @@
 """The last lines of a sweep's output."""
 
 import re
-import shlex
 import sys
 
 import pytest
@@ -27,21 +26,23 @@ def test_a_terminal_shows_each_warning_once(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("conditions", "offered"),
+    ("conditions", "best", "where"),
     [
-        ("latency=40,1.23456789", "latency=1.23456789"),
-        ("latency=0.1..0.2,20 -L nodes=5,7", "'latency=0.1..0.2 and nodes=5'"),
-        ("latency=1..2,20", None),  # The regret is 14 %.
+        ("latency=40,1.23456789", "latency_ms = 1.23", "latency=1.23456789"),
+        (
+            "latency=0.1..0.2,20 -L nodes=5,7",
+            "latency_ms = 0.1..0.2 and nodes = 5",
+            "latency=0.1..0.2 and nodes=5",
+        ),
     ],
 )
-def test_a_large_regret_leads_to_the_best_of_that_condition(
-    conditions, offered, tmp_path, rough_rates
+def test_the_details_name_the_best_choice_where_the_regret_is_largest(
+    conditions, best, where, tmp_path, rough_rates
 ):
-    line = f"sweep --scenario leader-crash -L election=200..240,200..600 -L {conditions}"
+    line = f"sweep --scenario leader-crash -L election=200..240,200..600 -L {conditions} -v"
     text = raftfast(*line.split(), "-n", "1000", "-o", "s.db", cwd=tmp_path).stdout
     assert "Use election_ms = 200..600," in text
-    offer = re.search(r"raftfast (top s.db --where (.*))", text)
-    assert (offer and offer[2]) == offered
-    if offer:
-        answer = raftfast(*shlex.split(offer[1]), cwd=tmp_path).stdout
-        assert "Use election_ms = 200..240," in answer
+    sentence = rf"The best choice at {best}\d* is election_ms = 200..240\."
+    assert re.search(sentence, " ".join(text.split()))
+    answer = raftfast("top", "s.db", "--where", where, cwd=tmp_path).stdout
+    assert "Use election_ms = 200..240," in answer

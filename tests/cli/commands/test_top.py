@@ -217,16 +217,17 @@ def test_conditions_also_filter_plots_and_importance(swept: str, tmp_path: Path)
 @pytest.mark.slow
 def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
-    assert lines[0].startswith("The key election_ms has the largest effect on election_ms.mean.")
-    keys = [line.split()[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
-    assert sorted(keys) == ["election_ms", "loss", "nodes"]
+    assert lines[0].startswith("The election timeout has the largest effect on election_ms.mean.")
+    keys = [line.split("  ")[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
+    assert sorted(keys) == ["election timeout", "loss", "nodes"]
     assert max(map(len, lines)) <= WIDTH
     found = json.loads(raftfast("top", swept, "--importance", "--format", "json").stdout)
     assert found["by"] == P99
     assert [*found["effects"][0]["best"]] == ["timeouts.election_ms"]
     rows = raftfast("top", swept, "--importance", "--format", "csv").stdout.splitlines()
     assert (len(rows), rows[0].split(",")[0]) == (4, "key")
-    assert raftfast("top", swept, "--importance", "--format", "md").stdout.startswith("**The key")
+    markdown = raftfast("top", swept, "--importance", "--format", "md").stdout
+    assert markdown.startswith("**The election timeout")
     nothing = raftfast("top", swept, "--importance", "--where", "cluster.nodes>11")
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 

@@ -138,8 +138,8 @@ def test_a_sweep_prints_its_recommendation(tmp_path: Path) -> None:
     close_call = {"trials": 50, "sweep": {"nodes": [3, 5], "election.low": [300, 320]}}
     with raftfast.sweep(close_call, tmp_path / "sweep.db", jobs=1) as sweep:
         printed = command("top", "sweep.db", cwd=tmp_path).stdout.split("\n\n")
-        recommendation, table, _, advice = f"{sweep}\n".split("\n\n")
-        assert recommendation.partition("sweep with")[0] == printed[0].partition("sweep with")[0]
+        recommendation, table, advice = f"{sweep}\n".split("\n\n")
+        assert recommendation.partition("Without")[0] == printed[0].partition("Without")[0]
         assert recommendation.startswith("Use election_ms = 300..600")
         assert table == printed[1]
         assert "raftfast.sweep(" in advice and "raftfast sweep" in printed[-1]

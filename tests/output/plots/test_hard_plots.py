@@ -10,6 +10,7 @@ from raftfast import sweep
 from raftfast.output.plots import style
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sampled
+from raftfast.output.plots.sweep_caption import Caption
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.sweeps.analysis.selection import GridColumn
 from raftfast.sweeps.specs.axes import Axis
@@ -102,7 +103,7 @@ def test_a_hundred_thousand_points_can_be_plotted(layout):
         *(getattr(cells, x) for x in cells.__slots__), "election_ms.p99", False, None
     )
     with style.style():
-        figure = draw_sampled([axis], column, LONG, LONG, layout)
+        figure = draw_sampled([axis], column, Caption(LONG, LONG), layout)
     assert_fits(figure)
     assert layout.y or figure.axes[0].get_yscale() == figure.axes[0].get_xscale() == "log"
 

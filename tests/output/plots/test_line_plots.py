@@ -8,6 +8,7 @@ from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.style import COLOURS, FAINT, INK
 from raftfast.output.plots.sweep import draw_sweep
 from raftfast.output.plots.sweep_columns import Marks
+from tests.support.figures import subtitle
 
 MEAN = "election_ms.mean"
 pytestmark = pytest.mark.slow
@@ -70,7 +71,7 @@ def test_a_key_that_is_tied_to_x_does_not_prevent_lines(others):
         )
     assert len(curves(axes)) == 1 + len(others)
     assert axes.get_xlabel() == "nodes"
-    assert "horizontal axis: latency_ms" in " ".join(axes.figure.get_supxlabel().split())
+    assert "horizontal axis also varies latency_ms" in subtitle(axes.figure)
     pyplot.close("all")
 
 

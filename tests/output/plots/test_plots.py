@@ -30,7 +30,7 @@ from raftfast.sweeps.specs.axes import parse_list
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.tuning.output.plots import draw_tuning
 from tests.support.command import environment, raftfast
-from tests.support.figures import assert_fits
+from tests.support.figures import assert_fits, subtitle
 
 ETCD: dict[str, Any] = {"preset": "etcd-3.5"}
 CUT = {**ETCD, "stop": {"limit_ms": 1100}}
@@ -180,7 +180,7 @@ def test_points_that_do_not_meet_a_condition_are_left_out() -> None:
     assert not axes.patches
     assert axes.get_xlim()[0] > 4
     assert axes.collections[1].get_offsets()[:, 0].tolist() == [5, 7]
-    assert any(": etcd; only cluster.nodes>=5; " in text for text in written(figure))
+    assert subtitle(figure) == "The plot shows only the points with cluster.nodes>=5."
 
 
 def test_other_values_and_named_points_have_a_row_each() -> None:
@@ -228,7 +228,7 @@ def test_more_keys_are_small_multiples_around_the_best_point() -> None:
         figure = draw_sweep(result, "messages.mean", "", "")
     titles = [axes.get_title("left") for axes in figure.axes[:-1]]
     assert titles == [f"drift_ppm = {k}" for k in range(4)]
-    assert f"only seed = {best['seed']}" in "".join(written(figure))
+    assert subtitle(figure).endswith(f"only the points with seed = {best['seed']}.")
 
 
 LISTS = ("network.loss=0,0.1,0.2,0.3", "cluster.nodes=3,5", "seed=1,2,3", "node.drift_ppm=0,1,2,3")
@@ -255,8 +255,8 @@ def test_keys_are_assigned_to_axes_by_importance_or_by_option(
     assert "".join(one.get_xlabel() for one in axes) == short_name(x)
     assert "".join(one.get_ylabel() for one in axes) == short_name(y)
     assert len([one for one in axes if one.get_visible()]) == panels
-    assert "1 key fixed" in figure.get_suptitle()
-    assert f"only {short_name(held)} = " in figure.get_supxlabel()
+    assert subtitle(figure).startswith(f"The plot shows only the points with {short_name(held)} = ")
+    assert subtitle(figure).count(" = ") == 1
     if "facet" in chosen:  # test_the_plot_of_any_sweep_fits_its_figure has the others.
         assert_fits(figure)
 

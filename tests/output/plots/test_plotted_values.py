@@ -13,6 +13,7 @@ from raftfast.comparisons.prices import Price
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.drawn_runs import DrawnRuns
+from raftfast.output.plots.sweep_caption import Caption
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.best_points import BestPoints, Group
@@ -114,7 +115,7 @@ def test_the_best_point_of_each_group_is_beside_its_configuration():
     rows = [{"n": 5, "t": t, by: t / 100, **ends} for t in (20, 30)]
     groups = [Group({"n": 3}), Group({"n": 5}, [0, 1], rows)]
     found = BestPoints(by, False, (), ["n"], None, groups, 0, ["n", "t"], (), [*ends], ())
-    (axes,) = best_points.draw_best_per(found, "", "").axes
+    (axes,) = best_points.draw_best_per(found, Caption("", "")).axes
     intervals, dots = axes.collections
     assert intervals.get_segments()[1].tolist() == [[10, 1], [50, 1]]
     assert dots.get_offsets()[1].tolist() == [20, 1]

@@ -52,8 +52,7 @@ def test_no_width_hides_a_column_that_sorts_or_filters(more, monkeypatch):
         # A narrow terminal may wrap a heading at a space or an underscore.
         for heading in ("latency_ms", "p50", "over_2s", "multi_", "term"):
             assert heading in printed, printed
-        has_legend = any(str(item).startswith('"as good"') for item in items)
-        assert ("good" in printed) == has_legend
+        assert ("tied" in printed) == any(group.alternatives for group in best.groups)
 
 
 def test_an_ambiguous_row_of_latencies_can_be_counted(tmp_path):

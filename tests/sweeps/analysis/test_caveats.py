@@ -137,10 +137,10 @@ def test_a_miss_is_close_only_if_every_condition_may_pass(rate, defect, is_close
 @pytest.mark.parametrize(
     ("high_ms", "is_bound", "ending"),
     [
-        (109, False, "100 ms at latency_ms = 2, the worst case."),
-        (111, False, "the worst case, but it may be as high as 111 ms."),
-        (math.nan, False, "the worst case, but there are too few trials to bound it."),
-        (150, True, "at least 100 ms at latency_ms = 2, the worst case."),
+        (109, False, "100 ms at worst (latency_ms = 2)."),
+        (111, False, "(latency_ms = 2), possibly 111 ms."),
+        (math.nan, False, "(latency_ms = 2), but there are too few trials to bound it."),
+        (150, True, "at least 100 ms at worst (latency_ms = 2)."),
     ],
 )
 def test_the_winners_time_comes_with_a_wide_interval_of_any_condition(high_ms, is_bound, ending):
@@ -153,7 +153,7 @@ def test_the_winners_time_comes_with_a_wide_interval_of_any_condition(high_ms, i
 def test_the_lower_end_is_stated_if_large_values_are_best():
     found = replace(recommended(PAIR), by="terms.mean", largest=True)
     found.estimates.low[0] = 80
-    assert RecommendationText(found).worst_case().endswith("but it may be as low as 80.")
+    assert RecommendationText(found).worst_case().endswith("is 100, possibly 80.")
 
 
 @pytest.mark.parametrize(
@@ -183,7 +183,7 @@ def test_among_many_ties_only_the_best_are_swept_again(ties, trials, tables, adv
     tied = list(range(1, ties + 1))
     decision = replace(found.decision, tied=tied, tie_narrowing=math.inf, possible_gain=math.inf)
     advice, lines = tied_sweep(replace(found, decision=decision, trials=trials), [])
-    assert ("only the best 32" in advice) == (ties >= 32)
+    assert ("To narrow down the tie" in advice) == (ties >= 32)
     assert str(timeouts[:32]) in str(lines)
     assert re.search(rf"trials={advised}\b", str(lines))
 

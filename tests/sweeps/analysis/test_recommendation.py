@@ -198,9 +198,8 @@ def test_unfinished_points_are_named():
         assert "leaves out" not in words(result.recommend(where="latency=1"))
     with swept(tables, shard=(1, 3)) as result:
         assert result.recommend().setting is None
-        assert "2 other configurations do not qualify, because a point is not" in words(
-            result.recommend()
-        )
+        table = words(result.recommend()).partition(" in ms")[2]
+        assert table.count("a point is not finished") == 3
 
 
 def test_a_condition_without_an_election_is_left_out():

@@ -75,16 +75,14 @@ def test_each_value_has_whole_ticks_of_its_own_heartbeat():
 
 
 @pytest.mark.slow
-def test_the_report_states_the_gain_and_its_cost():
+def test_the_report_warns_of_a_winner_near_the_limit():
     assert "sweep a.db --refine" in sweep(f"{COARSE} -o a.db")
     text = sweep("a.db --refine")
     assert text.startswith("a.fine.db: 5 of 5 points")
-    assert re.search(
-        r"election-timeout = 1400 won with 2\.\d+ s, and tolerated stalls of 1\.3 s", text
-    )
+    assert re.search(r" 1400 2\d{3} (tied, )?\d+ % slower", text)  # This was the coarse winner.
     assert (
         "The estimate of 0.63 needless elections a month is near the limit of 1. The next safer "
-        "election-timeout is 1300. p99 election time"
+        "election-timeout is 1300. Without"
     ) in text
     assert "Try" not in text and "--refine" not in text
     answer = json.loads(sweep("a.db --refine --json"))
@@ -112,7 +110,7 @@ def test_a_rate_below_half_the_limit_needs_no_safer_value():
 )
 def test_refining_is_suggested_exactly_if_it_tries_new_values(arguments, reason):
     assert ("--refine" in sweep(f"{arguments} -o a.db")) == (reason is None)
-    assert (reason or "refining") in sweep("a.db --refine").lower()
+    assert (reason or "a.fine.db") in sweep("a.db --refine").lower()
     assert Path("a.fine.db").exists() == (reason is None)
 
 
@@ -132,7 +130,7 @@ def test_a_stored_sweep_keeps_its_stalls_and_the_length_of_its_fault(rough_rates
     coarse = "k3s -L election-timeout=5000,7500,20000 -p nodes=3 --scenario partition-heal"
     sweep(f"{coarse} --stalls 3/day --stall-ms {{lognormal=[800,1]}} --crashes 2/month -o a.db")
     assert "--report" not in sweep("a.db --refine --report a.html")
-    assert "Before refining" in Path("a.html").read_text("utf-8")
+    assert "Use election-timeout" in Path("a.html").read_text("utf-8")
     with SweepResult.open("a.db") as coarse, SweepResult.open("a.fine.db") as fine:
         assert fine["election-timeout"].tolist() == [5000, 5500, 6000, 6500, 7000, 7500]
         for column in ("digest", "needless_per_month"):
@@ -143,7 +141,7 @@ def test_a_stored_sweep_keeps_its_stalls_and_the_length_of_its_fault(rough_rates
 def test_a_few_tied_configurations_are_swept_alone():
     ties = "-L heartbeat-interval=50,100 -n 500"
     text = sweep(f"etcd -P election-timeout=2000..10000:2000 {ties} -o a.db")
-    command = re.search(r"with more trials: raftfast sweep (.*)", text)[1].replace("\\", "")
+    command = re.search(r"To settle the tie: raftfast sweep (.*)", text)[1].replace("\\", "")
     assert sweep(command).startswith("a.tied.db: 2 of 2 points")
     assert "changes: -L election-timeout=2000 -L heartbeat-interval=50,100" in sweep("a.db -n 500")
     assert "More trials may settle" in sweep(f"etcd -P election-timeout=2000..8000:2000 {ties}")
@@ -152,7 +150,7 @@ def test_a_few_tied_configurations_are_swept_alone():
 def test_a_single_range_is_listed_so_that_the_command_accepts_it():
     ranges = ",".join(f"{low}..{2 * low}" for low in range(2000, 12000, 2000))
     text = sweep(f"paper -L election={ranges} -L heartbeat=20,25 -n 500")
-    command = re.search(r"with more trials: raftfast sweep (.*)", text)[1].replace("\\", "")
+    command = re.search(r"To settle the tie: raftfast sweep (.*)", text)[1].replace("\\", "")
     assert sweep(f"{command} -n 500").startswith("2 of 2 points")
 
 

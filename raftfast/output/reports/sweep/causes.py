@@ -15,16 +15,15 @@ from raftfast.sweeps.analysis.decision.problems import sampled_points
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.stalling_clusters import stalling_scenario
 from .configuration_names import ConfigurationNames
-from .rejections import stability_assumptions
 
 
 class SweepCauses:
     """The sentence on some `rows`, of which the last is the winner or the closest configuration."""
 
     def __init__(self, names: ConfigurationNames, rows: list[int]) -> None:
-        self._recommendation = recommendation = names.recommendation
+        recommendation = names.recommendation
         for row in rows:
-            self._causes = row_causes(recommendation, row)
+            self._causes = _row_causes(recommendation, row)
             if self._causes.main != (STALLS,):
                 break
         self._where = f" with {names.configuration(row)}" if recommendation.has_choice else ""
@@ -36,19 +35,13 @@ class SweepCauses:
             self._disks += _assumed_disks(recommendation, rows[-1])
         self._is_risk = bool(self._disks) or not recommendation.has_choice
 
-    def sentence(self) -> list[str]:
-        return cause_sentence(self._causes, self._where, self._disks)
+    def as_risk(self) -> list[str]:
+        """Return the sentence if it belongs beside the recommendation."""
+        return cause_sentence(self._causes, self._where, self._disks) if self._is_risk else []
 
-    def beside_recommendation(self) -> list[str]:
-        return self.sentence() if self._is_risk else []
-
-    def below_table(self) -> list[str]:
-        recommendation = self._recommendation
-        notes = stability_assumptions(recommendation) if STALLS in self._causes.names else []
-        if self._is_risk:
-            return notes
-        has_one_rate = recommendation.stalls is None and len(recommendation.unstable) == 1
-        return cause_sentence(self._causes, "" if has_one_rate else self._where, []) + notes
+    def as_detail(self) -> list[str]:
+        """Return the sentence if it is no risk."""
+        return [] if self._is_risk else cause_sentence(self._causes, self._where, [])
 
 
 def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenario]:
@@ -57,7 +50,7 @@ def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenar
     return list(filter(disk_assumption, clusters))
 
 
-def row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
+def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     """Return the causes of the rate that the report shows for a configuration."""
     limits = [limit for limit in recommendation.limits if limit.constraint.column == NEEDLESS]
     flaw = recommendation.unstable.get(row)

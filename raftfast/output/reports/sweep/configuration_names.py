@@ -116,16 +116,20 @@ class ConfigurationNames:
         return f" {'under' if keys == ['under'] else 'at'} {condition}"
 
     def blamed(self, column: int, is_better: Bools) -> str:
-        """Like `within`, but name only the keys by which other conditions are clearly better."""
+        """Like `within`, but name only the `blamed_keys`."""
+        return self.within(column, self.blamed_keys(column, is_better))
+
+    def blamed_keys(self, column: int, is_better: Bools) -> list[str]:
+        """Return the keys by which other conditions are clearly better than this one."""
         condition_at = self.recommendation.condition_at
         values = condition_at(column)
         if not is_better.any():
-            return ""
+            return []
         keys: set[str] = set()
         for other in map(condition_at, np.flatnonzero(is_better)[:_CONDITIONS_COMPARED].tolist()):
             differing = [key for key in self.conditions if other[key] != values[key]]
             keys.update(differing if len(differing) == 1 else ())
-        return self.within(column, [key for key in self.conditions if key in keys] or None)
+        return [key for key in self.conditions if key in keys] or self.conditions
 
     def checked_in(self, column: int) -> str:
         """Like `within`, but without the built-in scenario, which a stability check leaves out."""
@@ -141,15 +145,24 @@ class ConfigurationNames:
 
 
 def assignments(values: Mapping[str, Any]) -> str:
+    return joined(_assignment_phrases(values))
+
+
+def _assignment_phrases(values: Mapping[str, Any]) -> list[str]:
     known = {key: value for key, value in values.items() if value is not None}
     phrases = [f"{short_name(key)} = {text(value, key=key)}" for key, value in known.items()]
-    return joined(phrases) if phrases else "the base scenario"
+    return phrases or ["the base scenario"]
 
 
 def condition_text(values: Mapping[str, Any]) -> str:
+    return joined(condition_phrases(values))
+
+
+def condition_phrases(values: Mapping[str, Any]) -> list[str]:
+    """Return a phrase such as "nodes = 3" for each key, or only the name of a fault."""
     if list(values) == ["under"] and values["under"]:
-        return str(values["under"])
-    return assignments(values)
+        return [str(values["under"])]
+    return _assignment_phrases(values)
 
 
 def quantity(column: str) -> str:

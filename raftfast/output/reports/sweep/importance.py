@@ -10,6 +10,7 @@ from raftfast._util.wording import between, counted, decimals, joined, number, s
 from raftfast.comparisons.metrics import is_rate
 from raftfast.output.reports.descriptions import WIDTH
 from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
+from raftfast.scenarios.keys.labels import ELECTION_TIMEOUT, key_label
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
@@ -100,8 +101,9 @@ def largest_effect(ranking: Importance) -> str:
         return f"No key has a clear effect on {ranking.by}."
     first = next(effect for effect in ranking.effects if effect.difference is not None)
     how = "has the largest effect" if top is first else "has a clear effect"
-    name = _names(top.best)
-    subject = f"The key {name}" if name == Metric.of(ranking.by).column else name
+    subject = _names(top.best)
+    if list(top.best) == [ELECTION_TIMEOUT]:
+        subject = "The election timeout"
     return f"{subject} {how} on {ranking.by}."
 
 
@@ -230,7 +232,10 @@ def _rows(ranking: Importance) -> list[list[str]]:
 
 
 def _marked_name(effect: Effect) -> str:
-    return CodeText(f"{_UNSURE if _may_be_chance(effect) else ''}{_names(effect.best)}")
+    mark = _UNSURE if _may_be_chance(effect) else ""
+    label = "+".join(map(key_label, effect.best))
+    is_typed = label == _names(effect.best)
+    return CodeText(mark + label) if is_typed else mark + label
 
 
 def _names(values: Mapping[str, Any]) -> str:

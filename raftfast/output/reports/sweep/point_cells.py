@@ -8,8 +8,9 @@ from typing import Any
 
 from raftfast._util.wording import joined, number, round_as_typed
 from raftfast.comparisons.metrics import is_rate
-from raftfast.output.reports.document import KeyText
+from raftfast.output.reports.document import KeyText, TwoLines
 from raftfast.output.reports.metrics import value as metric_value
+from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula, without_hash
@@ -65,11 +66,14 @@ def _decimals(value: float, column: str) -> int:
 
 def heading(name: str) -> str:
     """Return the heading of a column. Keys get their short names."""
-    return name if short_name(name) == name else KeyText(short_name(name))
+    label = key_label(name)
+    if label != short_name(name):  # These are words, which nobody can type as a key.
+        return TwoLines(label)
+    return name if label == name else KeyText(label)
 
 
 def key_names(keys: Iterable[str]) -> str:
-    return joined([short_name(key) for key in keys])
+    return joined([key_label(key) for key in keys])
 
 
 def key_values(values: Mapping[str, Any]) -> str:

@@ -69,10 +69,10 @@ def test_every_output_has_the_same_recommendation(folder, stalls):
     for text in (stalls.partition("\n")[2], *from_top, *in_python):
         unstyled = words(re.sub(r"<.*?>|\*\*", "", text))
         assert unstyled.startswith(
-            f"{USE} The mean time without a leader is {worst_ms / 1000:.2f} s under leader-crash, "
-            "the worst case. With your stalls, expect 0 needless elections a month; the cluster "
-            "tolerates leader stalls of up to 1."
+            f"{USE} The mean time without a leader is {worst_ms / 1000:.2f} s at worst "
+            "(leader-crash). It tolerates leader stalls of up to 1."
         )
+        assert re.search(r"2000\W+0\W.*recommended", words(re.sub(r"<.*?>", " ", text)))
     assert max(map(len, stalls.splitlines())) <= 80
 
 
@@ -95,7 +95,7 @@ def test_the_plot_of_a_constraint_shows_the_configuration_and_its_trade_off(fold
         worst_ms = result["unavailable_ms.mean"][4]
     times, needless = figure.axes
     assert words(figure.get_suptitle()).startswith(USE)
-    assert "under leader-crash, the worst case" in words(figure.texts[-1].get_text())
+    assert "faded: does not qualify" in words(figure.get_supxlabel())
     bold = [label.get_text() for label in times.get_yticklabels() if label.get_weight() == "bold"]
     assert (bold, times.texts[0].get_text()) == (["2000"], f"{worst_ms:.0f}")
     assert needless.get_title("left") == "limit: 1\nrecommended: 0"
@@ -128,7 +128,8 @@ def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, dista
         unstyled = words(re.sub(r"<.*?>|\*\*|\\", "", text))
         assert "Use election-timeout = 1000, the fastest stable configuration." in unstyled
         assert "At latency_ms = 300, etcd" in unstyled.partition("time in ms")[0]
-        assert unstyled.count("cannot keep a leader at latency_ms = 300") == 1
+        rows = unstyled.partition("is rejected")[0]  # HTML also has the details.
+        assert rows.count("cannot keep a leader at latency_ms = 300") == 1
         suggestions = "Try election-timeout between 700 and 1000", "sweep distant.db --refine"
         assert sum(map(unstyled.count, suggestions)) == 1
         assert "individual points" not in unstyled.lower()
@@ -139,7 +140,7 @@ def test_the_plot_and_the_suggested_command_agree(folder, distant):
     with raftfast.SweepResult.open(folder / "distant.db") as result:
         figure = report(result).figure()
     assert words(figure.get_suptitle()).startswith("Use election-timeout = 1000,")
-    assert "cannot keep a leader" in words(figure.texts[-1].get_text())
+    assert "x does not qualify" in words(figure.get_supxlabel())
     assert_fits(figure)
     command = distant.partition("Next: ")[2]
     assert "Use election-timeout = 700," in printed(folder, command)
@@ -181,7 +182,7 @@ def test_longer_stalls_change_the_recommendation(folder, rough_rates):
     [
         ("etcd -L election-timeout=1000,2000", "also try a smaller election-timeout,"),
         ("paper -L heartbeat=25,50", None),  # The results do not clearly improve.
-        ("paper -L heartbeat=25,50,100,149", "Try heartbeat_ms between 50 and 100,"),
+        ("paper -L heartbeat=25,50,100,149", "Try heartbeat_ms between 50 and 100 with --refine"),
         ("paper -L election=[80,160],[150,300]", "Try election_ms between 80..160 and 150..300"),
         ("etcd -L election-timeout=500,1000", None),  # etcd wants five heartbeats.
         ("consul -L raft_multiplier=1,2", None),
@@ -201,11 +202,12 @@ def test_an_equally_fast_configuration_that_fails_is_explained(folder):
     assert re.search(r"x 500 \d+ cannot keep a leader >", text) and "rejected" not in text
 
 
-def test_a_reason_that_does_not_fit_into_its_row_gets_a_sentence(folder, monkeypatch):
+def test_a_reason_that_does_not_fit_into_one_line_stays_in_its_row(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "42")
     text = words(printed(folder, "sweep -L heartbeat=500,50 -n 100"))
-    assert re.search(r"x 500 \d+ unstable >", text)
-    assert "heartbeat_ms = 500 is rejected, because it cannot keep a leader." in text
+    assert re.search(r"x 500 \d+ cannot keep a leader >", text)
+    details = words(printed(folder, "sweep -L heartbeat=500,50 -n 100 --verbose"))
+    assert "heartbeat_ms = 500 is rejected, because it cannot keep a leader." in details
 
 
 def test_if_nothing_is_stable_the_closest_configuration_is_named(folder):
@@ -216,7 +218,7 @@ def test_if_nothing_is_stable_the_closest_configuration_is_named(folder):
 @pytest.mark.slow
 def test_latency_spikes_count_only_if_they_can_matter(folder):
     spiky = "-p latency={lognormal=[10,0.6]}"
-    text = words(printed(folder, f"sweep paper -L heartbeat=25,75 {spiky} -n 5000"))
+    text = words(printed(folder, f"sweep paper -L heartbeat=25,75 {spiky} -n 5000 -v"))
     assert "Use heartbeat_ms = 25," in text and "with your latency spikes)" in text
     run = printed(folder, f"run paper {spiky} -p kind=steady -p duration=24h -n 1 --format json")
     assert json.loads(run)["metrics"]["leader_changes"]["mean"] > 1
@@ -225,8 +227,8 @@ def test_latency_spikes_count_only_if_they_can_matter(folder):
 
 def printed_table(text):
     """Return the mark, the two times and the regret of each row that a regret can refer to."""
-    remark = r"(?:recommended)?(?:(?:, )?up to (\d+ %|[\d.]+ times) slower)?"
-    rows = re.findall(rf"^([>~ ]).* ([\d.]+) +([\d.]+) +(?=[ru]){remark}$", text, re.M)
+    remark = r"(?:recommended|tied)?(?:(?:, )?up to (\d+ %|[\d.]+ times) slower)?"
+    rows = re.findall(rf"^([>~ ]).* ([\d.]+) +([\d.]+) +(?=[rtu]){remark}$", text, re.M)
     return [(mark, [float(ms) for ms in times], loss) for mark, *times, loss in rows]
 
 
@@ -251,11 +253,13 @@ def test_every_printed_regret_agrees_with_its_table(tmp_path, axes):
 
 
 @pytest.mark.slow
-def test_the_minimum_time_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
-    note = "Times count as at least a tenth of the shortest election timeout"
-    line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,"
-    assert note in words(printed(folder, f"{line}rolling-upgrade -L heartbeat-interval=50,100"))
-    assert "Times count" not in words(printed(folder, f"{line}rolling-upgrade") + faults)
+def test_the_minimum_time_applies_only_if_a_time_falls_below_it(folder, faults):
+    line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,rolling-upgrade"
+    printed(folder, f"{line} -L heartbeat-interval=50,100 -o upgrade.db")
+    with raftfast.SweepResult.open(folder / "upgrade.db") as result:
+        assert result.recommend().floors_ms.tolist() == [0, 50]
+    with raftfast.SweepResult.open(folder / "faults.db") as result:
+        assert not result.recommend().floors_ms.any()
 
 
 @pytest.mark.slow
@@ -291,12 +295,12 @@ def test_a_single_condition_can_have_a_configuration_of_its_own(folder):
 @pytest.mark.parametrize("file", ["", "-o close.db"], ids=["unsaved", "saved"])
 def test_the_printed_command_settles_a_tie(folder, file):
     text = printed(folder, f"{SWEEP} -L election-timeout=1000,1100 -n 30 {file}")
-    assert "1 other configuration (marked ~) may be as good" in words(text)
+    assert re.search(r"^~ +1100 +\d+ +tied", text, re.M)
     for _ in range(4):
         command = re.search(r"settle\sthe\sresult\s\(in\sa\sfew\sseconds\):\n((?: .*\n)+)", text)
         if command:
             text = printed(folder, f"{command[1].replace(chr(92), '')} -j 1".strip())
-    assert "settle" not in text and "open end" not in words(text)
+    assert "settle" not in text and "much better" not in words(text)
 
 
 @pytest.mark.slow
@@ -318,7 +322,7 @@ def test_more_trials_are_not_advised_for_stall_metrics(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         limit = result["needless_per_month.high"][2] - 1e-3
         text = words(str(result.recommend(where=f"needless_per_month<{limit}")))
-    assert "only by chance" in text and "More trials will not help" in text
+    assert "only by chance" in text and "More trials" not in text
     assert "trials=" not in text
 
 
@@ -348,8 +352,9 @@ def test_a_narrow_table_keeps_the_keys_and_the_worst_value(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
     axes = "-L election-timeout=1000,2000 -L heartbeat-interval=50,100 -P latency=1..9"
     text = printed(folder, f"{SWEEP} {axes} -n 5")
-    assert "across 9 conditions" in words(text)
-    assert re.search(r"timeout +interval +smallest +largest\n> +1000 +\d+0 ", text)
+    assert re.search(
+        r"best +worst.*\n +timeout +interval +case +case.*\n(?: .*\n)?> +1000 +\d+0 ", text
+    )
 
 
 @pytest.mark.slow
@@ -402,7 +407,8 @@ def test_a_formula_is_called_by_its_name_except_in_data(tmp_path):
 @pytest.mark.slow
 def test_the_recommendation_has_three_sentences_and_one_next_command(distant, stalls):
     for text in (distant, stalls):
-        assert len(re.split(r"(?<=\.) ", words(text.split("\n\n")[1]))) == 3
+        verdict = re.search(r"(?s)Use .*?\.\n(?=At |Needless )", text)[0]
+        assert len(re.split(r"(?<=\.) ", words(verdict))) == 3
         assert text.count("raftfast ") == text.splitlines()[-1].count("Next: raftfast ") == 1
 
 
@@ -439,7 +445,7 @@ def test_two_formulas_with_one_name_stay_apart(tmp_path):
 def test_the_first_timeout_of_a_cold_start_is_not_hidden_by_the_minimum_time(tmp_path):
     shown = printed(tmp_path, f"{SLOW_START} -L first_ms=50..100,150..300,250..500")
     assert "Use first_ms = 50..100, the fastest" in shown
-    assert "Times count" not in shown
+    assert "ties with it" not in shown
 
 
 @pytest.mark.slow

@@ -4,8 +4,11 @@ import pytest
 from matplotlib import pyplot
 
 import raftfast
+from raftfast.output.pages.notebook import report
 from raftfast.output.plots import style
+from tests.output.content import assert_says
 from tests.support.command import raftfast as command
+from tests.support.figures import subtitle
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("rough_rates", "short_runs")]
 
@@ -30,7 +33,7 @@ def test_a_key_of_little_effect_gets_one_row_for_each_value_of_the_others():
     lows, labels = shown_lows(recommendation)
     assert lows == LOWS
     text = str(recommendation)
-    assert NOTE in " ".join(text.split())
+    assert_says(report(recommendation), NOTE, is_verbose=True)
     assert [text.count(f"  {low}..{2 * low} ") for low in LOWS] == [1] * len(LOWS)
     checked = {row["timeouts.election_ms.low"] for row in recommendation.rows() if row["qualifies"]}
     assert 0 < len(checked) < len(LOWS)
@@ -56,7 +59,7 @@ def test_other_sweeps_list_their_best_rows(lows, heartbeats):
     recommendation = recommended(lows, heartbeat=heartbeats)
     shown, _ = shown_lows(recommendation)
     assert shown.count(200) > 1
-    assert "little effect" not in str(recommendation)
+    assert_says(report(recommendation), "Use ", lacks=["little effect"], is_verbose=True)
 
 
 @pytest.mark.parametrize("layout", ["", "--x election.low", "--x latency --y election.low"])
@@ -68,5 +71,5 @@ def test_a_mark_names_the_metric_that_chose_it(metric, is_other, layout, tmp_pat
     command(*line.split(), "--plot", "p.svg", cwd=tmp_path)
     caption = " ".join(figures[0].get_supxlabel().split())
     assert ("chosen by the p99 election time" in caption) == is_other
-    assert ("stable" in caption) != is_other
+    assert ("stable" in subtitle(figures[0])) != is_other
     assert ("recommended" in caption) != is_other

@@ -1,5 +1,7 @@
 """The stability checks of a sweep whose slow writes come near its timeouts."""
 
+import re
+
 import pytest
 
 import raftfast
@@ -50,15 +52,15 @@ def test_a_rejected_row_has_its_worst_condition(check, rates, passing_checks, mo
     assert [flaw.stability.needless_per_month for flaw in flaws] == [50, 50]
 
 
-def test_a_row_keeps_the_kind_of_a_reason_that_does_not_fit(passing_checks, monkeypatch):
+def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(passing_checks, monkeypatch):
     def check(cluster, **_):
         return Stability(50.0 if cluster.timeouts.scale == 1 else 0.0)
 
     monkeypatch.setattr(stability, "check_stability", check)
     vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1, 25]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
-        lines = str(result.recommend()).splitlines()
-    assert [line.split()[-1] for line in lines if line.startswith("x ")] == ["unstable"]
+        text = " ".join(str(result.recommend()).split())
+    assert text.count(" x ") == text.count("unstable: 50 needless a month") == 1
 
 
 def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_checks, monkeypatch):
@@ -81,4 +83,5 @@ def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_che
 def test_a_row_that_misses_a_constraint_says_so_in_a_narrow_table(rough_rates):
     vary = {"scale": [1, 3], "nodes": [3, 5], "latency_ms": [1, 25]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, 300), trials=20) as result:
-        assert "misses a limit" in str(result.recommend())
+        text = " ".join(str(result.recommend()).split())
+    assert re.search(r" x 1 .* \d+ needless (elections )?a month > 3 ", text)

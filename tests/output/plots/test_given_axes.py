@@ -219,7 +219,7 @@ def test_a_second_plot_takes_the_next_colours_and_removes_the_title(kind):
     colours = [to_hex(line.get_color()) for line in axes.get_legend_handles_labels()[0]]
     assert colours == [to_hex(f"C{number}") for number in range(2 * count)]
     assert len(set(legend_of(axes))) == 2 * count
-    assert "." not in axes.get_title()
+    assert not [word for word in axes.get_title().split() if word.endswith(".")]  # No sentence.
     assert not [note for note in axes.texts if note.get_label() == style.FINDING]
     assert_fits(figure)
 

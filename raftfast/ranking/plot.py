@@ -26,7 +26,7 @@ def _row(standing: Standing, by: str, reference: str) -> Row:
     value = standing.figure(by)
     margin = 1.96 * standing.error(by) * value
     return Row(
-        f"{standing.place}. {standing._marked_name}",
+        f"{standing.place}. {standing.strategy}",
         {by: Estimate(value, value - margin, value + margin)},
         is_reference=standing.strategy == reference,
         is_custom=standing.strategy not in all_strategies(),

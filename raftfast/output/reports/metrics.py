@@ -27,6 +27,7 @@ _TIED_MAX = 3
 """A headline names up to this many tied sides. By convention, more mean "no clear winner"."""
 BEST = "*"
 MAYBE = "~"
+WORSE = "!"
 CORRECTION_NOTE = "The verdicts are corrected for multiple comparisons, but the intervals are not."
 _CELL = 7
 """Each end of an interval drops decimals to fit into this many characters, as tables are narrow."""
@@ -114,8 +115,20 @@ def need_correction_note(rows: Iterable[Comparison]) -> bool:
     return any(row.verdict == "undecided" and row.p < ALPHA <= row.p_corrected for row in rows)
 
 
-def verdict_cell(row: Comparison, medium: Medium) -> str:
-    """Return the verdict as a phrase. A terminal shows only clear differences in full."""
+def is_worse(row: Comparison) -> bool:
+    """Return whether a side is clearly worse than the reference."""
+    if Metric.of(row.metric).is_better_if_larger:
+        return row.verdict == "lower"
+    return row.verdict == "higher"
+
+
+def verdict_cell(row: Comparison, medium: Medium, *, is_identical: bool = False) -> str:
+    """Return the verdict as a phrase. A terminal shows only clear differences in full.
+
+    `is_identical` says that both sides had the same trials, which leaves nothing to decide.
+    """
+    if is_identical:
+        return "identical"
     if row.verdict in ("lower", "higher"):
         return Strong(row._shown_words)
     if not medium.is_terminal:
@@ -141,7 +154,9 @@ def is_failover(name: str) -> bool:
     return Metric.of(name).column in FAILOVERS
 
 
-def details(rows: Iterable[Comparison], names: Sequence[str], medium: Medium) -> Table:
+def details(
+    rows: Iterable[Comparison], names: Sequence[str], medium: Medium, *, is_identical: bool = False
+) -> Table:
     """Return a table with both values, the difference and the verdict of each metric.
 
     `names` are the names of the reference and of the other side.
@@ -157,7 +172,8 @@ def details(rows: Iterable[Comparison], names: Sequence[str], medium: Medium) ->
             value(row.metric, row.value, row.value_at_least),
         ]
         p_cell = [p_value(row)] if has_p else []
-        cells.append([CodeText(name), *both, difference(row), *p_cell, verdict_cell(row, medium)])
+        verdict = verdict_cell(row, medium, is_identical=is_identical)
+        cells.append([CodeText(name), *both, difference(row), *p_cell, verdict])
     header = ["", *names, "difference (95 %)"]
     if has_p:
         header.append("p")
@@ -325,7 +341,7 @@ class SideTable:
     """The values of all sides, with a column for each metric.
 
     `ties` says for each metric which sides tie with the best side in a direct test. The sides
-    at the places in `excluded` never count as best.
+    at the places in `excluded` never count as best. The `leading` metrics get the first columns.
 
     Attributes:
         names: The label of each side, the reference first.
@@ -347,12 +363,14 @@ class SideTable:
         ties: Mapping[str, Sequence[bool]] | None = None,
         main_time: str = "election_ms",
         excluded: Collection[int] = (),
+        leading: Collection[str] = (),
     ) -> None:
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         rows = by_metric(pair.rows for pair in pairs)
         shown_rows = by_metric(shown(pair) for pair in pairs)
         self.metrics = [metric for metric in shown_rows if metric not in PAIRWISE_METRICS]
         self.metrics.sort(key=lambda metric: _column_order(metric, main_time, rows.keys()))
+        self.metrics.sort(key=lambda metric: metric not in leading)
 
         self.columns: dict[str, MetricColumn] = {}
         self.best: dict[str, list[str]] = {}

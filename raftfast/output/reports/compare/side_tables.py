@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.metrics import is_rate, unrestricted_name
 from raftfast.comparisons.result import PairwiseResult
 from raftfast.output.reports import metrics
 from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Medium, Table, TwoLines
-from raftfast.output.reports.metrics import BEST, MAYBE
+from raftfast.output.reports.metrics import BEST, MAYBE, WORSE
+from raftfast.output.reports.table_width import TableLayout
 from raftfast.statistics.metric import Metric
 from .summary import ComparisonSummary, Pairs
 
 _COMPARED_IN_HTML = 2
 """The number of metrics whose differences fit side by side into an HTML report."""
+_MARKS = {BEST: "best", MAYBE: "may be as good", WORSE: "worse than the reference"}
+_SPLIT_VOTES = "rate.split_first_term"
 _BOUND_NOTE = '">" means that trials reached the time limit; differences cap them at that limit.'
 
 Column = tuple[str, list[str]]
@@ -28,47 +31,94 @@ class SideTables:
         self._pairs = pairs
         self._medium = medium
         self._sides = summary.sides(pairs)
+        self._compared_count = 1 if medium.is_terminal else _COMPARED_IN_HTML
 
     def values(self) -> list[Item]:
-        return [self._table([], self._sides.metrics), *self._legend([])]
+        table = self._table([], self._sides.metrics)
+        return [table, *self._legend([table], [])]
+
+    def overview(self) -> list[Item]:
+        """Return one table, with the verdicts on the first metric and the values of the others."""
+        distinct = self._distinct_metrics()
+        if not distinct:
+            return []
+        compared = distinct[: self._compared_count]
+        others = distinct[self._compared_count :]
+        table = self._table(compared, others)
+        return [table, *self._legend([table], compared)]
 
     def differences(self) -> list[list[Item]]:
-        """Return one table, or several if the user asked for more metrics than fit into one."""
+        """Return as many tables as are needed for the verdicts on all metrics."""
+        distinct = self._distinct_metrics()
+        tables = []
+        for start in range(0, len(distinct), self._compared_count):
+            tables.append(self._table(distinct[start : start + self._compared_count], []))
+        sections: list[list[Item]] = [[table] for table in tables]
+        if sections:
+            sections[-1] += self._legend(tables, distinct)
+        return sections
+
+    def _distinct_metrics(self) -> list[str]:
+        """Return the shown metrics, without a restricted mean that shares its mean's column."""
         shown = self._sides.metrics
-        distinct = [
+        return [
             name
             for name in shown
             if name == unrestricted_name(name) or unrestricted_name(name) not in shown
         ]
-        per_table = 1 if self._medium.is_terminal else _COMPARED_IN_HTML
-        if self._summary.compared.asked:
-            starts = range(0, len(distinct), per_table)
-            groups = [distinct[start : start + per_table] for start in starts]
-            sections: list[list[Item]] = [[self._table(group, [])] for group in groups]
-            compared = distinct
-        else:
-            compared = distinct[:per_table]
-            sections = [[self._table(compared, distinct[per_table:])]]
-        if sections:
-            sections[-1] += self._legend(compared)
-        return sections
 
     def _table(self, compared: Sequence[str], others: Sequence[str]) -> Table:
         columns = self._names()
         keys = range(len(columns))
         left = list(keys)
+        interval_places = []
         for metric in compared:
-            columns += self._differences(metric)
+            values, intervals, verdicts = self._differences(metric)
+            columns += [values, intervals]
+            interval_places.append(len(columns) - 1)
+            columns.append(verdicts)
             left.append(len(columns) - 1)
         places = {metric: place for place, metric in enumerate(others, len(columns))}
-        columns += [self._values(metric) for metric in others]
-        optional = others if compared else others[1:]
-        from_right = optional[::-1]
-        spare = [places[metric] for metric in sorted(from_right, key=_is_essential)]
+        spare = []
+        if not compared:  # Such a table is only for Markdown and HTML, which drop no columns.
+            columns += [self._values(metric) for metric in others]
+        elif others:
+            columns += [self._marked_values(metric) for metric in others]
+            spare = self._spare_places(compared, places, interval_places)
         header, cells = zip(*columns, strict=True)
         rows = list(zip(*cells, strict=True))
         ordered = [rows[side] for side in self._sides.order]
         return Table(header, ordered, left, gap=1, spare=spare, keys=keys)
+
+    def _spare_places(
+        self, compared: Sequence[str], places: Mapping[str, int], interval_places: Sequence[int]
+    ) -> list[int]:
+        """Return the columns that a narrow terminal may drop, the least needed first.
+
+        `places` has the column of each metric without a verdict.
+        """
+        kept = {_SPLIT_VOTES, *self._worsened_metrics([*compared, *places])}
+        main = self._summary.sides(self._pairs, only_main=True)
+        for won in main.best.values():  # The headline names these metrics.
+            kept.update(won)
+        optional = [metric for metric in reversed(list(places)) if metric not in kept]
+        minor = [places[metric] for metric in optional if not _is_essential(metric)]
+        essential = [places[metric] for metric in optional if _is_essential(metric)]
+        return [*minor, *interval_places, *essential]
+
+    def _worsened_metrics(self, ordered: Sequence[str]) -> set[str]:
+        """Return the first metric of each measurement in which some side is clearly worse.
+
+        If a side has a worse mean, its worse p99 is no further warning.
+        """
+        worsened = set()
+        for pair in self._pairs:
+            first_by_measurement: dict[str, str] = {}
+            for metric in ordered:
+                if _is_worse(pair, metric):
+                    first_by_measurement.setdefault(_measurement(metric), metric)
+            worsened.update(first_by_measurement.values())
+        return worsened
 
     def _names(self) -> list[Column]:
         """Return a column for each varied key, or else one column of names."""
@@ -90,6 +140,14 @@ class SideTables:
             heading = f"{metric} (%)"
         return CodeText(heading), self._sides.columns[metric].cells()
 
+    def _marked_values(self, metric: str) -> Column:
+        """Return a metric's values, and mark those that are clearly worse than the reference."""
+        heading, values = self._values(metric)
+        for side, pair in enumerate(self._pairs, 1):
+            if _is_worse(pair, metric):
+                values[side] = WORSE + values[side]
+        return heading, values
+
     def _differences(self, metric: str) -> list[Column]:
         heading, values = self._values(metric)
         intervals = [""]
@@ -102,20 +160,30 @@ class SideTables:
             if not pair.have_leaders[1]:
                 intervals[-1] = ""
                 verdicts.append("no leader")
+            elif row:
+                is_identical = self._summary.is_identical(pair)
+                verdicts.append(metrics.verdict_cell(row, self._medium, is_identical=is_identical))
             else:
-                verdicts.append(metrics.verdict_cell(row, self._medium) if row else "")
+                verdicts.append("")
         return [
             (heading, values),
             (TwoLines("difference (95 %)"), intervals),
             ("verdict", verdicts),
         ]
 
-    def _legend(self, compared: Sequence[str]) -> list[Item]:
+    def _visible_marks(self, table: Table) -> set[str]:
+        """Return the marks in the columns that fit into the medium."""
+        layout = TableLayout(table, self._medium.width)
+        places = {place for part in layout.parts for place in part} - set(table.keys)
+        cells = [cell for place in places for cell in layout.cells[place]]
+        return {mark for mark in _MARKS if any(mark in cell for cell in cells)}
+
+    def _legend(self, tables: Sequence[Table], compared: Sequence[str]) -> list[Item]:
         notes: list[Item] = []
-        marks = {mark for column in self._sides.columns.values() for mark in column.marks}
-        if BEST in marks:
-            maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
-            notes.append(Aside(f"{BEST} best{maybe}"))
+        visible = {mark for table in tables for mark in self._visible_marks(table)}
+        if visible:
+            meanings = [f"{mark} {meaning}" for mark, meaning in _MARKS.items() if mark in visible]
+            notes.append(Aside(", ".join(meanings)))
         pairs = [pair for pair in self._pairs if pair.have_leaders[1]]
         rows = ((metric, _metric_row(pair, metric)) for pair in pairs for metric in compared)
         if any(row and row.metric != metric for metric, row in rows):
@@ -128,6 +196,18 @@ def _metric_row(pair: PairwiseResult, metric: str) -> Comparison | None:
     rows = {row.metric: row for row in pair.rows}
     restricted = (row for row in pair.rows if unrestricted_name(row.metric) == metric)
     return rows.get(metric) or next(restricted, None)
+
+
+def _is_worse(pair: PairwiseResult, metric: str) -> bool:
+    row = _metric_row(pair, metric)
+    return row is not None and metrics.is_worse(row)
+
+
+def _measurement(metric: str) -> str:
+    """Return what a metric summarises, such as "election_ms" for both its mean and its p99."""
+    if metric == "rate.availability":
+        return "unavailable_ms"
+    return metric if is_rate(metric) else Metric.of(metric).column
 
 
 def _is_essential(metric: str) -> bool:

@@ -8,12 +8,14 @@ takes a few minutes on two cores. Afterwards, check that the text around them st
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
 from pathlib import Path
 
 PRESETS = ("paper", "etcd-3.5")
+COLUMNS = "100"  # A narrower table would have no room for the mean and the p99.
 
 
 def main() -> None:
@@ -22,7 +24,9 @@ def main() -> None:
     for preset in PRESETS:
         command = ["raftfast", "rank", preset, "--suite"]
         arguments = [sys.executable, "-m", *command]
-        output = subprocess.run(arguments, check=True, stdout=subprocess.PIPE, text=True).stdout
+        output = subprocess.check_output(
+            arguments, text=True, env=os.environ | {"COLUMNS": COLUMNS}
+        )
         start = f"```text\n$ {' '.join(command)}\n"
         setup, _summary, ranking, *_ = output.split("\n\n")
         result = f"{setup}\n\n...\n\n{ranking}\n"

@@ -10,7 +10,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.wording import number, shorten, shorten_all
+from raftfast._util.wording import counted, number, shorten, shorten_all
 from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
 from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
@@ -68,7 +68,10 @@ def draw_differences(
     axes.set_ylim(len(rows) - 0.5, -0.5)
     limit_x_ticks(axes, 5)
     axes.axvline(0, color=FAINT, linewidth=1)
-    axes.set_title(metric_name(metric, rate_unit="percentage points"))
+    title = metric_name(metric, rate_unit="percentage points")
+    if missing := sum(row is None for row in rows):
+        title += f"\nunknown for {counted(missing, 'side')}"
+    axes.set_title(title)
     if dots:
         y, x = np.array(dots).T
         axes.scatter(
@@ -99,12 +102,12 @@ def draw_effects(
     returns the short name of a value. `title` and `facts` are passed to `new_figure`.
     """
     shown = means[:_VALUES_MAX]
-    rows = by_metric(map(compared.shown_rows, shown))
-    metrics = list(rows)[:_METRICS_MAX]
-    facts += f"; difference from {shorten(compared.reference, 40)} with 95 % intervals"
+    rows = by_metric(mean.rows for mean in shown)
+    metrics = list(by_metric(map(compared.shown_rows, shown)))[:_METRICS_MAX]
+    facts += f"; difference from {shorten(compared.reference, _LABEL_MAX)} with 95 % intervals"
     has_groups = len(compared.pairs) > len(means)
     if has_groups:
-        facts += "; dots: each group of points that differ only in this key"
+        facts += "; dots: each group of points"
     if len(means) > _VALUES_MAX:
         facts += f"; only the first {_VALUES_MAX} values"
     lines = math.ceil(len(metrics) / _COLUMNS) or 1
@@ -202,8 +205,9 @@ def draw_comparison(
     """
     results = [side.result for side in compared.sides if side.result is not None]
     pairs = compared.pairs
-    rows = by_metric(map(compared.shown_rows, pairs))
-    metrics = [metric for metric in rows if metric not in PAIRWISE_METRICS]
+    rows = by_metric(pair.rows for pair in pairs)
+    shown = by_metric(map(compared.shown_rows, pairs))
+    metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
     # Put the noisiest metric last.
     metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]

@@ -118,6 +118,9 @@ def draw_many_sides(
         if curved[0].is_reference:
             looks[curved[0]]["linewidth"] = 3.2  # It stays visible under an identical curve.
         draw_curves(below, looks)
+        if len(curved) < len(rows):
+            selection = f"only {len(curved)} of the {len(rows):,} sides"
+            below.set_title("; ".join(filter(None, [below.get_title("left"), selection])))
         below.legend(loc="lower right", fontsize=9)
     return figure
 
@@ -143,7 +146,7 @@ def _legend(rows: Sequence[Row]) -> str:
         legend += "; percentages: change from the reference"
     estimates = (estimate for row in rows for estimate in row.estimates.values())
     if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
-        legend += "; arrow: too few trials for that end of the interval"
+        legend += "; arrow: too few trials for that end"
     return legend
 
 

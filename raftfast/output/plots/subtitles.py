@@ -1,0 +1,30 @@
+"""The subtitle of a comparison's or a ranking's plot: what was simulated, and the risks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from matplotlib.figure import Figure
+
+from raftfast._util.wording import shorten
+from .style import add_subtitle, first_sentences, has_given_axes, style
+
+_PARAGRAPH_MAX = 300
+"""The number of characters in about three lines."""
+_PARAGRAPHS_MAX = 6
+"""Each of many sides can have its own warning, which would leave little room for the plot."""
+
+
+@style()
+def with_subtitle(figure: Figure, paragraphs: Sequence[str]) -> Figure:
+    """Write paragraphs below a figure's title, unless the figure belongs to the caller."""
+    if has_given_axes():
+        return figure
+    shown = [
+        shorten(first_sentences(paragraph, _PARAGRAPH_MAX), _PARAGRAPH_MAX)
+        for paragraph in paragraphs[:_PARAGRAPHS_MAX]
+    ]
+    if len(paragraphs) > _PARAGRAPHS_MAX:
+        shown.append("The report has further warnings.")
+    add_subtitle(figure, shown)
+    return figure

@@ -12,7 +12,7 @@ from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Med
 from raftfast.output.reports.metrics import BEST, MAYBE, WORSE
 from raftfast.output.reports.table_width import TableLayout
 from raftfast.statistics.metric import Metric
-from .summary import ComparisonSummary, Pairs
+from .summary import ComparisonSummary, Pairs, key_heading
 
 _COMPARED_IN_HTML = 2
 """The number of metrics whose differences fit side by side into an HTML report."""
@@ -126,11 +126,16 @@ class SideTables:
         if not summary.varied_keys:
             return [("", list(self._sides.names))]
         names = [summary.compared.reference, *(pair.name for pair in self._pairs)]
-        heading = TwoLines if self._medium.is_terminal else KeyText
         return [
-            (heading(key), [summary.key_values(name)[key] for name in names])
+            (self._key_heading(key), [summary.key_values(name)[key] for name in names])
             for key in summary.varied_keys
         ]
+
+    def _key_heading(self, key: str) -> str:
+        heading = key_heading(key)
+        if self._medium.is_terminal:
+            return TwoLines(heading)
+        return KeyText(key) if heading == key else heading
 
     def _values(self, metric: str) -> Column:
         heading = metric

@@ -104,7 +104,7 @@ def draw_effects(
     shown = means[:_VALUES_MAX]
     rows = by_metric(mean.rows for mean in shown)
     metrics = list(by_metric(map(compared.shown_rows, shown)))[:_METRICS_MAX]
-    facts += f"; difference from {shorten(compared.reference, _LABEL_MAX)} with 95 % intervals"
+    facts += f"; difference from {shorten(label(compared.reference), 40)} with 95 % intervals"
     has_groups = len(compared.pairs) > len(means)
     if has_groups:
         facts += "; dots: each group of points"

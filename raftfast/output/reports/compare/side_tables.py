@@ -111,7 +111,7 @@ class SideTables:
 
         If a side has a worse mean, its worse p99 is no further warning.
         """
-        worsened = set()
+        worsened: set[str] = set()
         for pair in self._pairs:
             first_by_measurement: dict[str, str] = {}
             for metric in ordered:

@@ -123,7 +123,7 @@ def test_every_format_of_a_ranking_marks_the_places_that_were_not_verified():
     board = raftfast.rank("paper", strategies, trials=500, fixed_parameters=True, latency="20..40")
     assert board.winners == ["rotating-followers"]
     text = " ".join(str(board).split())
-    assert "slots (?)" in text and "rotating-followers (?)" not in text
-    assert "cut links can leave slots without a leader" in text
+    assert "Lower ranks are not tested for deadlocks, but slots can have them." in text
+    assert "cut links can leave slots without a leader" in board._repr_html_()
     assert [row["verdict"] for row in board.rows()] == ["passed", "not verified", "not verified"]
     assert "cut links can leave slots" in said("strategies slots").replace("# ", "")

@@ -125,7 +125,7 @@ def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
     )
     assert done.returncode == 0
     assert "etcd-3.5 fails over sooner, but raft-rs has fewer" in " ".join(done.stdout.split())
-    (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("dominated")]
+    (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
     assert dominated.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000
     for options in (

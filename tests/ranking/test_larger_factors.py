@@ -37,7 +37,8 @@ def test_a_strategy_that_elects_nobody_at_the_smallest_factor_gets_a_larger_one(
     fit = only_fit(board)
     assert fit.expectation.failover_tail_ms < 1400 and fit.expectation.needless_per_month < 1
     assert board.scenario().timeouts.scale == fit.scale > 2 * fit.smallest_scale
-    assert "For quick-retry, the factor is larger" in str(board)
+    low_ms, high_ms = board.timeouts_ms("quick-retry")
+    assert low_ms == 150 * fit.scale and f"{low_ms:.0f}..{high_ms:.0f}" in str(board)
 
 
 def test_the_smallest_factor_stays_if_elections_are_quick():

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from matplotlib.text import Text
 
 import raftfast
 from raftfast._util.units import DAY_MS
@@ -29,7 +30,7 @@ def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
     assert str(board).startswith("cloud.toml, 3 servers")
     assert list(board["uniform"].fits) == ["default"]  # Programs rely on this key.
     assert "omits" not in str(board)
-    assert "slow disk writes cause" in " ".join(str(board).split())
+    assert "which can depose the leader" in " ".join(str(board).split())
     assert "your max of 700 ms" in " ".join(str(board).split())
     Path("best.toml").write_text(winner_file(board))
     saved = raftfast.run("best.toml", 1, stalls="own", duration=1000)
@@ -59,7 +60,7 @@ def test_every_report_states_what_the_ranking_omits(keys, omission):
     board = raftfast.rank("paper", "uniform", **QUICK, **keys)
     report = LeaderboardReport(board)
     _, (csv_row,) = report.csv()
-    captions = " ".join(text.get_text() for text in report.figure().texts)
+    captions = " ".join(text.get_text() for text in report.figure().findobj(Text))
     for output in str(board), json.dumps(report.json()), csv_row[-1], captions, winner_file(board):
         assert " ".join(output.split()).count(omission) == 1
 

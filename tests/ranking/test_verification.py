@@ -7,9 +7,10 @@ import pytest
 import raftfast
 from raftfast.ranking import api, verification
 from raftfast.ranking.convergence import CONVERGES, NO_LEADER, Fault, Judge
-from raftfast.ranking.report import run_command
+from raftfast.ranking.report import LeaderboardReport, run_command
 from raftfast.runs.long_run import rests
 from tests.conftest import HAS_COMPILED
+from tests.output.content import assert_says
 from tests.support.command import raftfast as command
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_COMPILED, reason="simulates for days")]
@@ -33,7 +34,9 @@ def test_a_faster_strategy_that_gets_stuck_does_not_win():
     data = json.loads(json.dumps(board.to_dict(), allow_nan=False))
     assert data["winners"] == ["uniform"] == [board.scenario().strategy]
     assert [x["verdict"] for x in data["strategies"]] == ["passed", "not verified", "failed"]
-    assert "Pre-vote with check-quorum fixes all" in text
+    assert "can deadlock; try pre-vote" in text and "To see the fault" not in text
+    evidence = "slots is not ranked ... Pre-vote with check-quorum fixes all ... raftfast run paper"
+    assert_says(LeaderboardReport(board), evidence, is_verbose=True)
     stuck = board.standings[-1].verification.stuck
     done = command(*run_command(stuck.scenario)[1:], "--json")
     assert raftfast.run(stuck.scenario).digest in done.stdout

@@ -107,7 +107,7 @@ def test_lists_vary_one_scenario_in_every_combination(here, capsys):
 def test_the_table_says_who_is_best_and_by_how_much(here, capsys):
     out = compare(capsys, "before.toml", "after.toml", "-n", "2000")
     assert out.startswith("before.toml and after.toml: 5 servers, cold start, election timeout ")
-    assert "2,000 trials each, paired" in out
+    assert "2,000 trials each, seed 5" in out and "unpaired" not in out
     lines = out.splitlines()
     assert all(len(line) <= 80 for line in lines)
     (mean,) = (line for line in lines if line.startswith("election_ms.mean"))
@@ -159,7 +159,8 @@ def test_markdown_has_the_finding_and_a_table(here, capsys):
 def test_markdown_of_three_sides_has_a_column_for_each_metric(here, capsys):
     more = compare(capsys, "paper", "etcd-3.5", "consul", "-n", "400", "--format", "md")
     assert more.startswith("**paper has the shortest election time (mean")
-    assert "|  | `election_ms.mean` | `election_ms.p99` |" in more
+    assert "|  | `election_ms.mean` | difference (95 %) | verdict | `election_ms.p99` |" in more
+    assert "| `messages.mean` | `rate.split_first_term` (%) |" in more
 
 
 def test_variants_are_labelled_with_their_values(here, capsys):

@@ -34,5 +34,5 @@ def test_every_order_gives_the_same_marks(kind):
     for compared in every:
         values = next(x for x in report(compared).document().as_page()[2] if hasattr(x, "rows"))
         text = "\n".join(map(" ".join, values.rows))
-        marks = re.findall(r"^(?:strategy=)?(\w+)\S* +([*~]?)[\d.]+$", text, re.M)
+        marks = re.findall(r"^(?:strategy=)?(\w+)\S* +([*~]?)[\d.]+ ", text, re.M)
         assert dict(marks) == {"noisy": "", "best": "*", "worse": "", "close": "~"}

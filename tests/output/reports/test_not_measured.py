@@ -50,7 +50,7 @@ def test_a_comparison_measures_the_other_sides(detector, measured):
     assert compared.to_dict()["not_measured"].keys() == {"polled", "other"} - set(measured)
     text = words(compared)
     assert text.count(REASON) == 1 and PRESET_NOTE in text
-    assert "dominated" not in text and "time limit" not in text
+    assert "beaten" not in text and "time limit" not in text
     assert ("polled not measured" in text) == bool(measured)
 
 

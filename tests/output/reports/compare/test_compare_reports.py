@@ -110,7 +110,7 @@ def test_groups_of_points_are_counted_by_their_verdicts():
     rows = [row(verdict="higher")] * 3 + [row(more_trials=x, **OPEN) for x in (50, 1234)] + [row()]
     expected = """100 to 2,000 trials each, unpaired ... averages over 6 groups ...
         k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups"""
-    assert_says(points(*rows, skipped=4), expected, ["g = 0"])
+    assert_says(points(*rows, skipped=4), expected, ["g = 0"], is_verbose=True)
     assert_says(points(*[row()] * 12), "g = 11", ["too many"], medium=Medium.MARKUP)
     assert_says(
         points(*[row()] * 13), "The 13 groups are too many", ["g = 0"], medium=Medium.MARKUP
@@ -135,11 +135,11 @@ def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
     )
     expected = f"""{finding} ... With b, 2 % of crashes ... crashes 3.0 times a month ...
         a | 300 ms | 450 ms | 600 ms | 4.2 a month | 9 s/month | ... b | 305 ms | ...
-        c | never | | | | | dominated / ... 4 % (mean) ... 13 % (rates above 0.1 a month)"""
+        c | never | | | | | beaten / margin of error | 4 % | ... | 13 % | | / ...
+        rates above 0.1 a month"""
     compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3, by=None)
-    assert_says(
-        [RunningSection(ComparisonSummary(compared)).items()], expected, ["With a,", "With c,"]
-    )
+    items = RunningSection(ComparisonSummary(compared)).items()
+    assert_says([items], expected, ["With a,", "With c,"], is_verbose=True)
 
 
 @pytest.mark.parametrize(

@@ -148,6 +148,9 @@ class SideTables:
     def _marked_values(self, metric: str) -> Column:
         """Return a metric's values, and mark those that are clearly worse than the reference."""
         heading, values = self._values(metric)
+        named = Metric.of(metric)
+        if self._medium.is_terminal and named.statistic == "mean" and not named.is_time:
+            heading = CodeText(named.column)  # The shorter heading leaves room for more columns.
         for side, pair in enumerate(self._pairs, 1):
             if _is_worse(pair, metric):
                 values[side] = WORSE + values[side]
@@ -204,6 +207,8 @@ def _metric_row(pair: PairwiseResult, metric: str) -> Comparison | None:
 
 
 def _is_worse(pair: PairwiseResult, metric: str) -> bool:
+    if not pair.have_leaders[1]:  # The verdict "no leader" covers all metrics.
+        return False
     row = _metric_row(pair, metric)
     return row is not None and metrics.is_worse(row)
 

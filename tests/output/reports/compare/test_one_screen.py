@@ -148,3 +148,15 @@ def test_the_subtitle_has_the_assumptions_and_the_keys_that_are_held():
     assert "Shown only" not in figure_texts(free)
     board = raftfast.rank("paper", "uniform", trials=100, fixed_parameters=True, verify=False)
     assert "the leader crashes once a month" in figure_texts(LeaderboardReport(board))
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "paper -L pre_vote=off,on -L check_quorum=false,true --scenario deaf -n 100",
+        "uniform exponential-backoff phi-accrual fixed -n 100 -p limit_ms=5000",
+    ],
+)
+def test_many_worse_metrics_still_fit_into_one_table(line):
+    lines = command("compare", *line.split(), "-j1").stdout.splitlines()
+    assert sum(line.startswith(("off  false", "uniform   ")) for line in lines) == 1

@@ -61,7 +61,7 @@ def checked_text(result):
     """Assert what holds for every report, and return its text."""
     items = [
         item
-        for section in report(result).document(Medium.terminal(80)).sections
+        for section in report(result).document(Medium.terminal(80)).as_text(has_details=True)
         for item in section
     ]
     tables = [item for item in items if isinstance(item, Table)]
@@ -379,7 +379,7 @@ def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
 
 def test_a_summary_is_about_availability_even_if_no_side_has_an_outage():
     text = checked_text(raftfast.compare("etcd", "logcabin", "nuraft", under="bridge", n=20))
-    assert "no clear winner for availability" in text and "(%) 100.00 100.00" in text
+    assert "no clear winner for availability" in text and "logcabin 100.00 " in text
 
 
 @pytest.mark.slow

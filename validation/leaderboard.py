@@ -29,7 +29,7 @@ def main() -> None:
         )
         start = f"```text\n$ {' '.join(command)}\n"
         setup, _summary, ranking, *_ = output.split("\n\n")
-        result = f"{setup}\n\n...\n\n{ranking}\n"
+        result = f"{setup}\n\n...\n\n{ranking.rstrip()}\n"
         before, after = re.split(f"{re.escape(start)}.*?```", page.read_text("utf-8"), flags=re.S)
         page.write_text(f"{before}{start}{result}```{after}", "utf-8")
 

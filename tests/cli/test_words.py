@@ -205,7 +205,7 @@ def test_the_heartbeat_can_follow_the_timeout(axis):
 def test_a_small_sweep_and_top_print_a_row_for_each_point():
     metrics = "p50,p90,over_200ms,terms.mean,contested_first_term"
     line = f"sweep -P nodes=1..8 -P election.low=150..350:50 -n20 -j1 -o r.db --metrics {metrics}"
-    parts = [part.splitlines() for part in shell(line).stdout.split("\n\n")[-4:-2]]
+    parts = [part.splitlines() for part in shell(line).stdout.split("\n\n")[-3:-1]]
     headings = " ".join(" ".join(part[:2]) for part in parts).split()
     assert {"p50", "p90", "over_200ms", "first_term"} <= {*headings}
     points = [[str(nodes), str(low)] for nodes in range(1, 9) for low in range(150, 351, 50)]

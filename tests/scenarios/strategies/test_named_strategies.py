@@ -142,7 +142,7 @@ def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypa
         json.loads((tmp_path / "b.json").read_text("utf-8"))["scenarios"]["a"]["digest"]
         == run["digest"]
     )
-    assert "nothing changed" in command("check", "--against", "b.json", *common, **here).stdout
+    assert "Nothing changed" in command("check", "--against", "b.json", *common, **here).stdout
     assert command("check", "--against", "b.json", "-n30", **here).returncode == 4
 
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 from raftfast import Scenario
+from raftfast.output.reports.document import Medium
 from raftfast.output.reports.sweep import point_tables
 from raftfast.output.reports.sweep.importance import ImportanceReport
 from raftfast.ranking.report import LeaderboardReport
@@ -103,20 +104,21 @@ def board(*standings):
 def test_the_winner_is_compared_with_the_usual_strategy():
     found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
     expected = """crashes 5.0 times a month, with 15 stalls a month lasting 10 ms to 90 ms At 2.0
-        needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
-        uniform. A strategy with "(?)" was not verified under cut links or in a full simulation,
-        ... | mean | +/- | tail | p99 | factor | timeouts | parameters / 1 a (?) | 100 | 3 % | 200 |
-        300 | 1.5 | 225 to 450 | k=4* / ... 450 | k=4 / ... add -P x.k=LOW..HIGH"""
-    assert_says(found, expected, ["Equal ranks", "interpolated", "is assumed"])
+        needless elections a month, a wins: the mean failover is 100 ms, 60 % less than with
+        uniform. No strategy was tested for deadlocks or in a full simulation. ... | mean |
+        slowest 10 % | p99 | timeouts | parameters (* at a bound) / 1 a | 100 +/- 3 % | 200 | 300 |
+        225..450 | k=4* / ... 450 | k=4 /"""
+    wide = Medium.terminal(100)
+    assert_says(found, expected, ["interpolated", "assumed"], medium=wide, is_verbose=True)
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))
-    assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... Equal ranks")
+    assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... 1 a ... 1 b")
 
 
 def test_the_worst_environment_of_the_winner_is_named():
     others = standing("b", 2, 900, 400), standing("c", 3, 800, 800)
     unfit = standing("d", None, 9, 9, problem="fails")
-    expected = """does worst in e2, where it takes 25 % longer than b. ... up to 6.0 needless ...
+    expected = """In e2, a takes 25 % longer than b. ... up to 6.0 needless ...
         a | *100 | 500 / b | 900 | *400 / c | 800 | 800 / * best"""
-    assert_says(board(standing("a", 1, 100, 500), *others, unfit), expected)
-    assert_says(board(standing("a", 1, 600, 100), *others), "e1, where it still takes 25 % less")
-    assert_says(board(standing("a", 1, 100, 404), *others), "ties with b (a difference of 1 %)")
+    assert_says(board(standing("a", 1, 100, 500), *others, unfit), expected, is_verbose=True)
+    for means_ms in (600, 100), (100, 404):  # The winner is the best everywhere, or ties.
+        assert_says(board(standing("a", 1, *means_ms), *others), "a wins", ["longer than"])

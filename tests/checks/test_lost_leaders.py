@@ -138,7 +138,7 @@ def test_a_side_whose_leader_does_not_last_does_not_win(scenario, bad, good, pro
     assert "However" not in words("run", *scenario, f"-pelection_ms={good}")
     for sides in (f"{bad},{good}", f"{good},{bad}"):
         text = words("compare", *scenario, f"-Lelection_ms={sides}")
-        assert f"(seed 1) With election_ms={bad}, {problem}" in text
+        assert f"seed 1 With election_ms={bad}, {problem}" in text
         assert "name no winner" in text
 
 

@@ -9,9 +9,11 @@ import raftfast
 from raftfast import Notice, Scenario
 from raftfast.comparisons.metrics import names
 from raftfast.comparisons.simulations.sweep_points import averages
+from raftfast.output.pages import notebook
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.faults import builtin
 from raftfast.sweeps.analysis.best_points import best_points
+from tests.output.content import assert_says
 from tests.support.command import raftfast as command
 
 METRICS = [x for x in names() if x.endswith(".mean") or x.startswith("rate.")]
@@ -160,9 +162,9 @@ def test_averages_leave_out_the_points_at_which_a_metric_means_nothing(mixed, me
 
 
 def test_a_comparison_says_which_averages_lack_groups(mixed):
-    text = " ".join(str(raftfast.compare(mixed, by="election-timeout")).split())
-    assert "Groups that cannot measure election_ms.mean, leader_changes.mean or" in text
-    assert "unavailable_ms.mean 0 2 0 0" in text and "verdicts differ" not in text
+    report = notebook.report(raftfast.compare(mixed, by="election-timeout"))
+    assert_says(report, "Groups that cannot measure election_ms.mean, leader_changes.mean or")
+    assert_says(report, "unavailable_ms.mean | 0 | 2 | 0 | 0", ["verdicts differ"], is_verbose=True)
 
 
 @pytest.mark.slow

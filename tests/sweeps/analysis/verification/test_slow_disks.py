@@ -57,7 +57,7 @@ def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(passing_checks, 
         return Stability(50.0 if cluster.timeouts.scale == 1 else 0.0)
 
     monkeypatch.setattr(stability, "check_stability", check)
-    vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1, 25]}
+    vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1.25, 22.5]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         text = " ".join(str(result.recommend()).split())
     assert text.count(" x ") == text.count("unstable: 50 needless a month") == 1

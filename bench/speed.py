@@ -137,7 +137,7 @@ def headline(seconds: Mapping[str, float]) -> str:
     """The README's table of speeds."""
     first = next(iter(seconds.values()))
     trials_s = {
-        "Cold start": first,
+        "First election": first,
         "The same, in the event loop": seconds[EVERY_EVENT],
         "The same, without a compiler": seconds[INTERPRETED],
         "etcd, leader crash": seconds["leader crash, etcd-3.5"],
@@ -148,8 +148,8 @@ def headline(seconds: Mapping[str, float]) -> str:
     lines += [f"| {name} | {amount(1 / trial_s)} |" for name, trial_s in trials_s.items()]
     lines += [
         "",
-        f"In the event loop, a cold start takes {rounded(seconds[EVERY_EVENT] / seconds[IN_C])} "
-        "times as long as in C.",
+        "In the event loop, a first election takes "
+        f"{rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as long as in C.",
         "A sweep of 2,000 etcd configurations, with 10,000 crashes each, takes "
         f"{rounded(seconds[MIXED_SWEEP])} s.",
     ]
@@ -159,8 +159,9 @@ def headline(seconds: Mapping[str, float]) -> str:
 def beside_others(seconds: Mapping[str, float]) -> str:
     first = next(iter(seconds.values()))
     return (
-        f"A cold start is {rounded(seconds[IN_C] / first)} times as fast as in a scalar C program, "
-        f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as in SimPy.\n"
+        "With vector instructions, raftfast simulates a cluster's first election "
+        f"{rounded(seconds[IN_C] / first)} times as fast as a scalar C program, "
+        f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy.\n"
     )
 
 

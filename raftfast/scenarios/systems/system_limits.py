@@ -75,8 +75,14 @@ def _fixed_timers() -> Iterator[SystemLimit]:
                 consequence = "which follows {setting}, so vary that setting instead"
             timer = _TIMERS[value.partition(".")[0]]
             text = f"{system} has no setting for its {timer}, {consequence}"
-            source = table["source"]
-            yield SystemLimit(table["presets"], "needs", value, text, source, one_of=[bound])
+            yield SystemLimit(
+                presets=table["presets"],
+                severity="needs",
+                value=value,
+                text=text,
+                source=table["source"],
+                one_of=[bound],
+            )
 
 
 @cache

@@ -89,13 +89,37 @@ class Lease(Struct, frozen=True):
 
 LEASES = {
     # From client-go, tools/leaderelection. Other clients check the lease every 2 to 4.4 s.
-    "kubernetes": Lease("Kubernetes", 2000, 10_000, 15_000, 3200, contenders=2),
+    "kubernetes": Lease(
+        "Kubernetes",
+        renew_ms=2000,
+        deadline_ms=10_000,
+        expires_ms=15_000,
+        retry_ms=3200,
+        contenders=2,
+    ),
     # From loop_wait and retry_timeout. The ttl does not matter, because the old primary takes its
     # lock back.
-    "patroni": Lease("Patroni", 10_000, 10_000, 0, 10_000),
+    "patroni": Lease("Patroni", renew_ms=10_000, deadline_ms=10_000, expires_ms=0, retry_ms=10_000),
     # From pkg/election/lease.go and server/server.go. etcd looks for expired leases every 500 ms.
-    "pd": Lease("PD", 5000 / 3, None, 5000, 500, "leader", "success", "extends"),
+    "pd": Lease(
+        "PD",
+        renew_ms=5000 / 3,
+        deadline_ms=None,
+        expires_ms=5000,
+        retry_ms=500,
+        holder="leader",
+        deadline_from="success",
+        new_leader="extends",
+    ),
     # Epoch leases, from pkg/base/config.go. The times are the node liveness intervals and the
     # longest wait between two requests.
-    "cockroachdb": Lease("CockroachDB", 3000, None, 6000, 1000, "replica", "success"),
+    "cockroachdb": Lease(
+        "CockroachDB",
+        renew_ms=3000,
+        deadline_ms=None,
+        expires_ms=6000,
+        retry_ms=1000,
+        holder="replica",
+        deadline_from="success",
+    ),
 }

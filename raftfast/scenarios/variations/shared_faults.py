@@ -37,7 +37,13 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
             fault_keys = (key for key in layer.values if key not in (TIME_UNIT, DURATION))
             changed = tuple(key for key in fault_keys if given.values.get(key) != layer.values[key])
             is_stated = bool(stated_unit(given.layers))
-            return TimedFault(layer.fault, layer.unit_ms, is_stated, changed, scenario._lost_place)
+            return TimedFault(
+                name=layer.fault,
+                unit_ms=layer.unit_ms,
+                is_stated=is_stated,
+                overridden=changed,
+                place=scenario._lost_place,
+            )
     return None
 
 

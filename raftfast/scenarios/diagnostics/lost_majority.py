@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from raftfast.scenarios.schema import Event
 from raftfast.scenarios.simulated import Simulated
@@ -14,44 +15,57 @@ _CUTTING = ("partition", "block")
 _REPAIRS = {"crash": "restart", "pause": "resume", "block": "unblock"}
 
 
+class _Span(NamedTuple):
+    """The period in which a fault that occurs once may be active."""
+
+    fault: Event
+    start_ms: float
+    end_ms: float
+
+
 def loses_majority(scenario: Simulated) -> bool:
     """Return whether the events take down or cut off a majority at the same time."""
     events = scenario.scenario.event
     faults = [event for event in events if event.do in (*_SILENCING, *_CUTTING)]
-    spans = [(fault, *_span_ms(fault, events)) for fault in faults if fault.at_ms is not None]
+    spans = [_span(fault, events) for fault in faults if fault.at_ms is not None]
     repeated = [fault for fault in faults if fault.at_ms is None]
     if any(fault.for_ms is None and fault.do in _SILENCING for fault in repeated):
         return True  # Without an end, such an event hits every server.
-    under_way = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
-    for at_ms in {0.0, *(first_ms for _, first_ms, _ in spans)}:
-        timed = [fault for fault, first_ms, end_ms in spans if first_ms <= at_ms < end_ms]
-        for beginning in ([], *([fault] for fault in repeated)):
-            together = timed + under_way + beginning
-            if (timed or beginning) and not _keeps_majority(scenario, together):
+
+    background = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
+    # The situation can only get worse when a fault starts, so other moments need no check.
+    for now_ms in {0.0, *(span.start_ms for span in spans)}:
+        timed = [span.fault for span in spans if span.start_ms <= now_ms < span.end_ms]
+        active = timed + background
+        if timed and not _keeps_majority(scenario, active):
+            return True
+        for fault in repeated:  # One more repetition can start at any moment.
+            if not _keeps_majority(scenario, [*active, fault]):
                 return True
     return False
 
 
 def _usual_count(fault: Event, scenario: Simulated) -> int:
-    """Return how many repetitions of a fault are usually under way."""
+    """Return how many repetitions of a fault are usually active at the same time."""
     if fault.for_ms is None or not fault.every_ms:
         return 0
     return min(round(median_ms(fault.for_ms) / fault.every_ms), scenario.cluster.nodes)
 
 
-def _moments_ms(event: Event) -> tuple[float, float]:
-    """Return the earliest and the latest time of an event."""
+def _start_range_ms(event: Event) -> tuple[float, float]:
+    """Return the earliest and the latest start. A repeated event can start at any time."""
     return event.at_ms or (0.0, math.inf)
 
 
-def _span_ms(fault: Event, events: Sequence[Event]) -> tuple[float, float]:
-    first_ms, last_ms = _moments_ms(fault)
-    end_ms = math.inf if fault.for_ms is None else last_ms + median_ms(fault.for_ms)
+def _span(fault: Event, events: Sequence[Event]) -> _Span:
+    earliest_start_ms, latest_start_ms = _start_range_ms(fault)
+    end_ms = math.inf if fault.for_ms is None else latest_start_ms + median_ms(fault.for_ms)
     for event in events:
-        earliest_ms, latest_ms = _moments_ms(event)
-        if earliest_ms > last_ms and _repairs(event, fault):
-            end_ms = min(end_ms, latest_ms)
-    return first_ms, end_ms
+        event_earliest_ms, event_latest_ms = _start_range_ms(event)
+        is_certainly_later = event_earliest_ms > latest_start_ms
+        if is_certainly_later and _repairs(event, fault):
+            end_ms = min(end_ms, event_latest_ms)
+    return _Span(fault, earliest_start_ms, end_ms)
 
 
 def _repairs(event: Event, fault: Event) -> bool:
@@ -60,9 +74,14 @@ def _repairs(event: Event, fault: Event) -> bool:
         return fault.do in ("isolate", *_CUTTING)
     if _REPAIRS.get(fault.do) != event.do or event.one_way != fault.one_way:
         return False
-    servers = fault.who, fault.from_, fault.to
-    has_only_ids = not any(isinstance(named, str) for named in servers)
-    return has_only_ids and servers == (event.who, event.from_, event.to)
+    if _picks_by_role(fault):
+        return False  # The same role may stand for another server by then.
+    return (fault.who, fault.from_, fault.to) == (event.who, event.from_, event.to)
+
+
+def _picks_by_role(event: Event) -> bool:
+    """Return whether an event has "leader", "follower" or "random" instead of ids."""
+    return any(isinstance(servers, str) for servers in (event.who, event.from_, event.to))
 
 
 def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
@@ -71,43 +90,54 @@ def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
     voters = set(cluster.voters) & set(cluster.running)
     if any(_splits_majority(event, len(voters), cluster.votes_needed) for event in events):
         return False
-    unnamed = int(scenario.scenario.kind == "leader-crash")  # lost servers whose ids are unknown
+
+    # If an event does not give the id of its server, assume that it hits one more voter.
+    unknown_losses = 1 if scenario.scenario.kind == "leader-crash" else 0
     for event in events:
         if isinstance(event.who, tuple):
             voters -= set(event.who)
-        elif any(isinstance(servers, str) for servers in (event.who, event.from_, event.to)):
-            unnamed += 1
-        elif not _has_fixed_sides(event):
-            unnamed += 1  # Such a partition cuts off at least one server.
+        elif _picks_by_role(event) or not _has_fixed_sides(event):
+            unknown_losses += 1
+
     for server in voters:
-        reached = voters.difference(*(_cut_off(server, event, voters) for event in events))
-        if len(reached | {server}) - unnamed >= cluster.votes_needed:
+        reachable = set(voters)
+        for event in events:
+            reachable -= _unreachable_voters(server, event, voters)
+        votes = len(reachable | {server}) - unknown_losses
+        if votes >= cluster.votes_needed:
             return True
     return False
 
 
-def _cut_off(server: int, event: Event, voters: set[int]) -> set[int]:
-    """Return the voters with which an event certainly keeps a server from exchanging messages."""
-    others: set[int] = set()
+def _unreachable_voters(server: int, event: Event, voters: set[int]) -> set[int]:
+    """Return the voters that an event certainly separates from a server, in either direction."""
+    unreachable: set[int] = set()
     if isinstance(event.from_, tuple) and isinstance(event.to, tuple):
-        others.update(event.to if server in event.from_ else ())
-        others.update(event.from_ if server in event.to else ())
-    if not _has_fixed_sides(event):
-        return others
-    for group in event.groups:
-        side = voters.intersection(group)
-        others |= voters - side if server in side else side
-    return others
+        if server in event.from_:
+            unreachable.update(event.to)
+        if server in event.to:
+            unreachable.update(event.from_)
+    if _has_fixed_sides(event):
+        for group in event.groups:
+            side = voters.intersection(group)
+            if server in side:
+                unreachable |= voters - side
+            else:
+                unreachable |= side
+    return unreachable
 
 
 def _has_fixed_sides(event: Event) -> bool:
+    """Return whether a partition lists only ids. Other events have no sides, and give True."""
     if event.groups == "random":
         return False
     return all(isinstance(server, int) for group in event.groups for server in group)
 
 
-def _splits_majority(event: Event, voters: int, votes_needed: int) -> bool:
+def _splits_majority(event: Event, voter_count: int, votes_needed: int) -> bool:
+    """Return whether an event is a partition in which every side is too small to elect."""
     if event.do != "partition" or not isinstance(event.groups, tuple):
         return False
     sizes = [len(group) for group in event.groups]
-    return max(*sizes, voters - sum(sizes)) < votes_needed
+    unlisted = voter_count - sum(sizes)  # These servers form one more side.
+    return max(*sizes, unlisted) < votes_needed

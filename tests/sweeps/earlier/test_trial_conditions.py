@@ -13,7 +13,12 @@ NEGATIVE = {"normal": [-1, 5]}
 LEARNING = {**STEADY, "timeouts.detector": "phi", "writes_per_s": 10, "persist_ms": 0}
 WRITING = {**STEADY, "writes_per_s": 10, "writes_block": "sending"}
 PAUSED = {**WRITING, "tick_ms": 10, "scenario.event": [PAUSE]}
+AT_LIMIT = {"exponential": 60, "plus": 10}
 CASES = [
+    ("slow writes", {**WRITING, "heartbeat_ms": 50, "persist_ms": AT_LIMIT}, True),
+    ("slow writes", {**WRITING, "persist_ms": {"mixture": [[0.5, 1], [0.5, AT_LIMIT]]}}, True),
+    ("slow writes", {**WRITING, "heartbeat_ms": 40, "persist_ms": AT_LIMIT}, False),
+    ("slow writes", {**STEADY, "heartbeat_ms": 50, "persist_ms": AT_LIMIT}, False),
     ("append requests", {**LEARNING, "scenario.event": [PAUSE]}, True),
     ("append requests", {**LEARNING, "persist_ms": 5}, True),
     ("append requests", LEARNING, False),

@@ -1,4 +1,9 @@
-"""Chooses the table that holds the samples, among the tables and the lists of a file."""
+"""Chooses the table that holds the samples, among the tables and the lists of a file.
+
+--column may name the table. Otherwise, each table with a suitable column is a candidate, and one
+must remain. Files often also have a short table of settings or summaries, whose numbers look like
+times. Most of this module keeps such a table from being read in place of the measurements.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +12,7 @@ import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from raftfast._util.arguments import add_argument_hint
 from raftfast._util.command_lines import quoted
@@ -50,44 +56,56 @@ _PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
 
-def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
+class Choice(NamedTuple):
+    table: TextTable
+    column: ChosenColumn
+
+    @property
+    def holds_lists(self) -> bool:
+        """Whether the cells of the column are JSON lists instead of single times."""
+        return self.table.rows[0].cell(self.column.at) == LIST
+
+
+def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
     """Choose a table. If JSON records have lists of times instead of one time, join the lists."""
     try:
-        table, column = _choose(tables, wanted)
+        choice = _choose_among(tables, wanted)
     except InputError:
         if lists := _choose_lists(tables, wanted):
             return lists
         raise
-    are_lists = table.rows[0].cell(column.at) == LIST
-    is_ambiguous = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
-    if are_lists or (wanted.per and is_ambiguous and not column.is_named):
-        return _choose_lists(tables, wanted) or (table, column)
-    return table, column
+    column = choice.column
+    is_doubtful = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
+    if choice.holds_lists or (wanted.per and is_doubtful and not column.is_named):
+        return _choose_lists(tables, wanted) or choice
+    return choice
 
 
-def _choose_lists(
-    tables: Sequence[TextTable], wanted: Wanted
-) -> tuple[TextTable, ChosenColumn] | None:
+def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
     """Return the joined lists of times, if there are any. Raises InputError without --per."""
+    if wanted.is_latency:
+        return None
     file = tables[0].file
+    has_several_tables = len(tables) > 1
     candidates = []
-    for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
+    for table in joined_lists(file, tables[0].document):
+        within = _wanted_within(table.name, wanted)
         with suppress(InputError):
-            _, column = _choose([table], _strip_name(table.name, wanted) or wanted)
-            column = column._replace(
-                is_named=column.is_named or bool(_strip_name(table.name, wanted))
-            )
+            column = _choose_among([table], within or wanted).column
+            if within:
+                column = column._replace(is_named=True)
             # A short list such as rpc_ms that is not a table by itself may describe one election.
-            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
+            is_likely = may_hold_elections(column.name, unit_suffices=has_several_tables)
             is_time = column.is_named or (is_likely and not wanted.column)
-            if is_time and table.rows[0].cell(column.at) != LIST and _separating_keys(table):
-                candidates.append((table, column))
+            choice = Choice(table, column)
+            if is_time and not choice.holds_lists and _separating_keys(table):
+                candidates.append(choice)
     if not candidates:
         return None
     if wanted.per is None:
         problem = "has a list of times in each record"
-        remedy = f"use --per {_separating_keys(candidates[0][0])} to separate the lists"
-        if tables[1:]:
+        remedy = f"use --per {_separating_keys(candidates[0].table)} to separate the lists"
+        if has_several_tables:
             offered = [table.name for table in tables if not is_definite_rate(table.name)]
             remedy += f", or choose one with --column: {listed(offered)}"
         raise file.fail(f"{problem}; {remedy}")
@@ -122,25 +140,29 @@ def _separating_keys(table: TextTable) -> str:
     return quoted(",".join(keys)) if keys else ""
 
 
-def _strip_name(name: str, wanted: Wanted) -> Wanted | None:
-    """Remove a table's name from --column. Return None if the option does not name the table."""
-    if wanted.column and f"{wanted.column}.".lower().startswith(f"{name}.".lower()):
-        return wanted._replace(column=wanted.column[len(name) + 1 :] or None)
+def _wanted_within(table_name: str, wanted: Wanted) -> Wanted | None:
+    """Return the options for a table that --column names as TABLE or TABLE.COLUMN, or else None."""
+    if wanted.column and f"{wanted.column}.".lower().startswith(f"{table_name}.".lower()):
+        return wanted._replace(column=wanted.column[len(table_name) + 1 :] or None)
     return None
 
 
-def _single_choice(
-    columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
-) -> tuple[TextTable, ChosenColumn]:
-    if len(columns) > 1:
-        columns = [pair for pair in columns if not _has_only_statistics(pair[0])] or columns
-    columns = [(table, column) for table, column in columns if column.is_named] or columns
-    columns = [pair for pair in columns if not may_be_time(pair[1].name)] or columns
-    if len(columns) > 1:
-        choices = listed(table.name for table, _ in columns)
-        problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
-        raise columns[0][0].file.fail(problem)
-    return columns[0]
+def _single_choice(choices: Sequence[Choice], wanted: Wanted) -> Choice:
+    """Apply each preference that leaves a choice. Raises InputError if several choices remain."""
+    if len(choices) > 1:
+        choices = [each for each in choices if not _has_only_statistics(each.table)] or choices
+    choices = [each for each in choices if each.column.is_named] or choices
+    # A name such as no_writes_s could be a rate, so any other name is safer.
+    choices = [each for each in choices if not may_be_time(each.column.name)] or choices
+    if len(choices) > 1:
+        names = [choice.table.name for choice in choices]
+        raise _several_tables_error(choices[0].table, names, wanted)
+    return choices[0]
+
+
+def _several_tables_error(table: TextTable, names: Sequence[str], wanted: Wanted) -> InputError:
+    option = wanted.option("column")
+    return table.file.fail(f"has several tables; choose one with {option}: {listed(names)}")
 
 
 def _has_only_statistics(table: TextTable) -> bool:
@@ -149,37 +171,40 @@ def _has_only_statistics(table: TextTable) -> bool:
     return all(STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label) for label in labels)
 
 
-def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
-    names = [table.name for table in tables]
+def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
+    all_names = [table.name for table in tables]
+    # --column may name one of the Markdown tables that were pooled, or one of several tables.
     for pooled in tables:
-        for title, read in pooled.parts.items():
-            if within := _strip_name(title, wanted):
-                return _choose([replace(read(), name=title)], within)
-    for table in tables if tables[1:] else ():
-        if within := _strip_name(table.name, wanted):
-            tables = [table]
-            wanted = within
-            break
-    is_selected = len(tables) < len(names)
-    timed = [table for table in tables if tables[1:] and has_times(table)]
-    # Choosing a column removes the header row.
+        for title, read_part in pooled.parts.items():
+            if within := _wanted_within(title, wanted):
+                return _choose_among([replace(read_part(), name=title)], within)
+    is_selected = False
+    if len(tables) > 1:
+        for table in tables:
+            if within := _wanted_within(table.name, wanted):
+                tables = [table]
+                wanted = within
+                is_selected = True
+                break
+
+    # Look at the header rows now, because choosing a column removes them.
+    timed = list(filter(has_times, tables)) if len(tables) > 1 else []
     headings = {table.name: table.rows[0].cells for table in tables if table.rows}
-    table, column = _single_choice(
-        _candidates(tables, timed, wanted, is_selected=is_selected), wanted
-    )
+    candidates = _find_candidates(tables, timed, wanted, is_selected=is_selected)
+    table, column = _single_choice(candidates, wanted)
     if not wanted.column:
         _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
-        table.left_out["table"] += [name for name in names if name != table.name]
+        table.left_out["table"] += [name for name in all_names if name != table.name]
     if table.name and table.name != column.name:
         table.notes.insert(0, f"used the table named {table.name}")
-    return table, column
+    return Choice(table, column)
 
 
-def _candidates(
+def _find_candidates(
     tables: Sequence[TextTable], timed: Sequence[TextTable], wanted: Wanted, *, is_selected: bool
-) -> list[tuple[TextTable, ChosenColumn]]:
+) -> list[Choice]:
     """Return each table that may hold the samples, with its column.
 
     `timed` lists the tables that seem to hold times. If a more likely table has no clear column,
@@ -187,7 +212,7 @@ def _candidates(
     """
     failed_tables: list[tuple[TextTable, InputError]] = []
 
-    def checked_column(table: TextTable) -> ChosenColumn:
+    def find_checked_column(table: TextTable) -> ChosenColumn:
         try:
             column = find_column(table, wanted)
         except InputError as error:
@@ -206,7 +231,7 @@ def _candidates(
 
     if not wanted.column or wanted.column.isdecimal():  # A heading can select any table.
         tables = [table for table in tables if not table.is_setup] or tables
-    candidates = read_each_table(tables, checked_column)
+    candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]
     if failed_tables:
         alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))
         if all(_is_less_likely(table, column, alternative) for table, column in candidates):
@@ -220,9 +245,11 @@ def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]
         return False
     if column.name not in ELECTIONS:
         return is_setting(table, column)
-    if not (_may_be_timeouts(table) and any(len(other.rows) > 3 for other in timed)):
+    # A list with a documented name is doubted only if the times could be in a longer list.
+    has_longer_list = any(len(other.rows) > 3 for other in timed)
+    if not (_may_be_timeouts(table) and has_longer_list):
         return False
-    values = _values(table, column)
+    values = _column_numbers(table, column)
     return values == sorted(values) and _seems_configured(table, column)
 
 
@@ -232,6 +259,7 @@ def _may_be_timeouts(table: TextTable) -> bool:
 
 
 def _is_less_likely(table: TextTable, column: ChosenColumn, alternative: TextTable) -> bool:
+    """Return whether the times are rather in `alternative`, which has no clear column."""
     if column.is_named:
         return False
     if is_setting(table, column):
@@ -254,7 +282,7 @@ def _is_convincing(table: TextTable, column: ChosenColumn) -> bool:
 
 def _seems_configured(table: TextTable, column: ChosenColumn) -> bool:
     """Return whether the key or the values of a short list suggest that a person chose them."""
-    values = _values(table, column)
+    values = _column_numbers(table, column)
     if is_setting(table, column) or _PARAMETERS.search(table.name) or all(map(_is_round, values)):
         return True
     # People also choose ranges such as [150, 151], and series such as [64, 128, 256].
@@ -270,7 +298,7 @@ def _is_round(value: float) -> bool:
     return value % 5 == 0 or (value < 50 and float(f"{value:.2g}") == value)
 
 
-def _values(table: TextTable, column: ChosenColumn) -> list[float]:
+def _column_numbers(table: TextTable, column: ChosenColumn) -> list[float]:
     matches = (_NUMBER.search(row.cell(column.at)) for row in table.rows)
     return [float(match[0]) for match in matches if match]
 
@@ -293,9 +321,7 @@ def _check_no_summary(
     measured = [other for other in longer if _has_measurements(other)]
     runs = [other.name for other in measured if _may_summarise(table, other, headings)]
     if runs:
-        choices = listed([*runs, table.name])
-        problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
-        raise table.file.fail(problem)
+        raise _several_tables_error(table, [*runs, table.name], wanted)
 
 
 def _has_measurements(table: TextTable) -> bool:
@@ -305,27 +331,28 @@ def _has_measurements(table: TextTable) -> bool:
 
 def _may_summarise(table: TextTable, longer: TextTable, headings: Mapping[str, list[str]]) -> bool:
     """Return whether a table may hold the settings or a summary of the runs in a longer table."""
-    _, *others = headings[table.name]
-    if any(map(_RUN_COUNT.fullmatch, others)):
+    own_headings = headings[table.name]
+    value_headings = own_headings[1:]  # The first column labels the rows.
+    if any(map(_RUN_COUNT.fullmatch, value_headings)):
         return True
-    if _counts_runs(table, headings[table.name]):
+    if _lists_runs(table, own_headings):
         return False
     if len(table.rows) == 1:
         return True
-    names = [name for name in headings[longer.name] if not names_setting(name)]
-    words = split_words(" ".join(names))
-    first = headings[longer.name][0]
-    has_run_numbers = first == "#" or _RUN.fullmatch(first)
+
+    longer_headings = headings[longer.name]
+    words = split_words(" ".join(name for name in longer_headings if not names_setting(name)))
+    has_run_numbers = longer_headings[0] == "#" or _RUN.fullmatch(longer_headings[0])
     names_elections = any(map(ELECTION_WORD.fullmatch, words))
     if has_run_numbers or names_elections:
         return len(table.rows) <= _SUMMARY_ROWS
     # Other durations may be runs, too, or the phases of one failover.
     may_list_runs = longer.width == 1 or not TIME_WORDS.isdisjoint(words)
-    has_settings = any(map(names_setting, others))
+    has_settings = any(map(names_setting, value_headings))
     return len(table.rows) <= _FEW_ROWS and (may_list_runs or has_settings)
 
 
-def _counts_runs(table: TextTable, headings: Sequence[str]) -> bool:
+def _lists_runs(table: TextTable, headings: Sequence[str]) -> bool:
     """Return whether a column identifies the runs. A single row with a seed may be the setup."""
     if len(table.rows) > 1 and any(map(_RUN.fullmatch, headings)):
         return True

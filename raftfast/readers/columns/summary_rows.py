@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 from statistics import median, pstdev, stdev
+from typing import NamedTuple
 
 from raftfast._util.error_messages import show
 from raftfast._util.wording import counted
@@ -28,6 +29,8 @@ from .headings import ChosenColumn, Wanted
 
 _SUMMARY_MAX = 30  # By convention, a final block of summaries has at most this many rows.
 _SAMPLES_MIN = 3  # With fewer distinct values, a sample too easily equals a statistic by chance.
+_ROUNDING = 0.51  # Rounding changes a number by up to half a unit of its last decimal place.
+_RELATIVE_TOLERANCE = 1e-5
 _DIGITS = "0123456789"
 _WARM_UP = re.compile(r"warm.?up", re.IGNORECASE)
 _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
@@ -42,13 +45,14 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
     _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
     if table.width == 1:
         return _drop_trailing_remarks(table, rows, wanted)
-    classifier = _Rows(rows, column.at)
-    summary_rows = classifier.summaries()
+
+    classifier = _Classifier(rows, column.at)
+    summary_rows, ambiguous_rows = classifier.classify()
     if not wanted.trusts_rows:
-        for i in classifier.ambiguous:
+        for i in ambiguous_rows:
             problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
             remedy = _remedy(wanted, "number it")
-            if i < classifier.last_numbered:
+            if classifier.is_among_samples(i):
                 raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
             table.report_ambiguity(f"{problem}, and is left out; {remedy}")
             summary_rows.add(i)
@@ -57,8 +61,10 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
         row = rows[i]
         left_out.append(_label(row, column.at) or row.text)
         if row.filled > 1:
-            table.fields.append(row.text)
-        is_text_among_samples = i < classifier.last_numbered and not is_number(row.cell(column.at))
+            table.fields.append(row.text)  # It may be a tally of failures, such as "failed 3".
+        is_text_among_samples = classifier.is_among_samples(i) and not is_number(
+            row.cell(column.at)
+        )
         if is_text_among_samples and row.line not in table.sections:
             table.strays.append(row.text)  # It may stand for a failed election.
     return [row for i, row in enumerate(rows) if i not in summary_rows]
@@ -68,13 +74,14 @@ def _drop_repeated_headings(table: TextTable, column: ChosenColumn) -> list[Row]
     """Return the rows without the headings of further tables, whose titles are recorded."""
     if column.heading is None:
         return table.rows
-    repeated = {i for i, row in enumerate(table.rows) if row.cell(column.at) == column.name}
-    table.left_out["repeated heading"] += [""] * len(repeated) if column.name else []
+    matching = {i for i, row in enumerate(table.rows) if row.cell(column.at) == column.name}
     if table.titles:
-        above = [table.rows[i - 1] for i in sorted(repeated) if i > 0]
+        above = [table.rows[i - 1] for i in sorted(matching) if i > 0]
         table.sections |= {row.line: row.text for row in above if _is_title(row)}
     # If the heading is empty, the matching rows merely lack a time.
-    return [row for i, row in enumerate(table.rows) if i not in repeated or not column.name]
+    repeated = matching if column.name else set()
+    table.left_out["repeated heading"] += [""] * len(repeated)
+    return [row for i, row in enumerate(table.rows) if i not in repeated]
 
 
 def _is_title(row: Row) -> bool:
@@ -87,14 +94,19 @@ def _remedy(wanted: Wanted, edit: str) -> str:
 
 
 def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
-    def pattern(row: Row) -> tuple[bool, ...]:
+    """Raise InputError if a row has extra cells that may have displaced its numbers."""
+
+    def number_pattern(row: Row) -> tuple[bool, ...]:
         return tuple(map(is_number, row.cells[:width]))
 
-    wide = [row for row in rows if row.cell(width)]
-    usual = {pattern(row) for row in rows if not row.cell(width)} if wide else set()
-    for row in wide:
+    wide_rows = [row for row in rows if row.cell(width)]
+    if not wide_rows:
+        return
+    usual_patterns = {number_pattern(row) for row in rows if not row.cell(width)}
+    for row in wide_rows:
         # Accept extra cells caused by a comma in a trailing remark, as they displace no numbers.
-        if is_number(row.cell(width)) or (usual and pattern(row) not in usual):
+        is_unusual = usual_patterns and number_pattern(row) not in usual_patterns
+        if is_number(row.cell(width)) or is_unusual:
             problem = f"has {len(row.cells)} cells for {counted(width, 'heading')}"
             remedy = "name every column, and put numbers that have a comma in quotes"
             raise table.file.fail(f"{problem}; {remedy}", row.line)
@@ -107,8 +119,10 @@ def _drop_trailing_remarks(table: TextTable, rows: list[Row], wanted: Wanted) ->
         end -= 1
     table.left_out["row"] += [row.text for row in rows[end:]]
     rows = rows[:end]
-    is_checked = end > _SAMPLES_MIN + 1 and not wanted.trusts_rows
-    if is_checked and (statistic := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
+    last = end - 1
+    if wanted.trusts_rows or last <= _SAMPLES_MIN:
+        return rows
+    if statistic := _Classifier(rows, column=0).matching_statistic(last, above=range(last)):
         problem = f"{rows[-1].text} could be a sample or the {statistic} of those above it"
         raise table.file.fail(f"{problem}; {_remedy(wanted, 'move it up')}", rows[-1].line)
     return rows
@@ -121,83 +135,114 @@ def _is_remark(text: str) -> bool:
     return not NEVER.fullmatch(text) and (is_labelled or is_field)
 
 
+def _excludes_row(label: str) -> bool:
+    """Return whether the label of an unnumbered row names a statistic or a warm-up."""
+    first_word = label.partition(" ")[0]
+    is_statistic = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(first_word)
+    return bool(is_statistic or _WARM_UP.match(label))
+
+
 def _label(row: Row, column: int) -> str:
     """Return the first non-empty cell of a row outside the column of samples."""
     return next((cell for i, cell in enumerate(row.cells) if cell and i != column), "")
 
 
-class _Rows:
+class _Classification(NamedTuple):
+    """The indices of the summary rows, and of the rows that may be summaries or samples."""
+
+    summaries: set[int]
+    ambiguous: list[int]
+
+
+class _Classifier:
     """The labels and the numbers of a table's rows. The methods refer to rows by their indices."""
 
     def __init__(self, rows: Sequence[Row], column: int) -> None:
         self._cells = [row.cell(column) for row in rows]
         self._labels = [_label(row, column) for row in rows]
-        self._counts = Counter(self._labels)
-        self._counters = [row.cell(0 if column else 1) for row in rows]
+        self._label_counts = Counter(self._labels)
+        first_other_column = 1 if column == 0 else 0
+        self._serials = [row.cell(first_other_column) for row in rows]
         self._texts = [row.text for row in rows]
-        self.last_numbered = 0
-        self.ambiguous: list[int] = []
-        """The rows that `summaries` found to be neither samples nor a known kind of summary."""
 
     @cached_property
     def _numbers(self) -> list[tuple[float, int] | None]:
+        """The value and the number of decimal places of each row that has a number."""
         return numbers_in(self._cells)
 
-    def summaries(self) -> set[int]:
-        """Return the summary rows. A row for an election without a leader is never a summary."""
-        summary_rows = self._labelled()
-        unnumbered = self._unnumbered()
-        if unnumbered is None:
-            summary_rows |= self._last_block(summary_rows)
-        else:
-            summary_rows |= self._unnumbered_summaries(unnumbered, summary_rows)
-        return {i for i in summary_rows if not NEVER.fullmatch(self._cells[i])}
+    @cached_property
+    def _last_numbered(self) -> int | None:
+        """The last row with a serial number or a date, or None if too few rows have one."""
+        cells = self._serials
+        serials = [cell for cell in cells if cell.isdecimal()]
+        is_numbered = 3 * len(serials) > len(cells) and (
+            counts_up(serials) or counts_up(serials[-3:])
+        )
+        if not is_numbered:
+            serials = [cell for cell in cells if _DATE.match(cell)]
+            if 2 * len(serials) <= len(cells):
+                return None
+        return next(i for i in reversed(range(len(cells))) if cells[i] == serials[-1])
 
-    def _labelled(self) -> set[int]:
+    def is_among_samples(self, row: int) -> bool:
+        """Return whether a numbered row follows, somewhere below this row."""
+        return self._last_numbered is not None and row < self._last_numbered
+
+    def classify(self) -> _Classification:
+        """Find the summary rows. A row for an election without a leader is never a summary."""
+        labelled = self._labelled_summaries()
+        if self._last_numbered is None:
+            found = _Classification(labelled | self._last_block(labelled), ambiguous=[])
+        else:
+            found = self._classify_unnumbered(labelled, self._last_numbered)
+        summaries = {i for i in found.summaries if not NEVER.fullmatch(self._cells[i])}
+        return _Classification(summaries, found.ambiguous)
+
+    def _labelled_summaries(self) -> set[int]:
         """Return the rows that are labelled with the name of a statistic."""
-        statistics = {label for label in self._counts if STATISTIC.fullmatch(label)}
+        statistics = {label for label in self._label_counts if STATISTIC.fullmatch(label)}
         labelled: set[int] = set()
-        start = 0
+        block_start = 0
         for i, label in enumerate(self._labels):
             if label in statistics:
                 # A label that occurs in several rows may be data, such as an "average" load.
-                is_sure = self._counts[label] == 1 and label != "average"
-                follows = i - 1 in labelled and self._labels[i - 1] != label
-                if is_sure or follows or self._matches_label(i, range(start, i)):
+                is_sure = self._label_counts[label] == 1 and label != "average"
+                follows_summary = i - 1 in labelled and self._labels[i - 1] != label
+                if is_sure or follows_summary or self._matches_label(i, range(block_start, i)):
                     labelled.add(i)
-                start = i + 1
+                block_start = i + 1
         # Rows with the same label must either all be summaries or all be samples.
-        others = {label for i, label in enumerate(self._labels) if i not in labelled}
-        return {i for i in labelled if self._labels[i] not in others}
+        sample_labels = {label for i, label in enumerate(self._labels) if i not in labelled}
+        return {i for i in labelled if self._labels[i] not in sample_labels}
 
-    def _unnumbered(self) -> set[int] | None:
-        """Return the rows that lack the serial number or date that the other rows have.
-
-        The result is None if the rows are neither numbered nor dated.
-        """
-        cells = self._counters
-        numbers = [cell for cell in cells if cell.isdecimal()]
-        if 3 * len(numbers) <= len(cells) or not (counts_up(numbers) or counts_up(numbers[-3:])):
-            numbers = [cell for cell in cells if _DATE.match(cell)]
-            if 2 * len(numbers) <= len(cells):
-                return None
-        last = self.last_numbered = len(cells) - 1 - cells[::-1].index(numbers[-1])
-        return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
-
-    def _unnumbered_summaries(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
-        """Sort the unnumbered rows into summaries, which are returned, `ambiguous` and samples."""
-        summary_rows = set(labelled)
+    def _classify_unnumbered(self, labelled: set[int], last_numbered: int) -> _Classification:
+        """Add to the `labelled` summaries those among the rows that lack a serial number."""
+        unnumbered = {
+            i for i, cell in enumerate(self._serials) if i > last_numbered or cell[:1].isalpha()
+        }
         computed = self._computed_rows(unnumbered)
+        summaries = set(labelled)
+        ambiguous = []
         for i in sorted(unnumbered - labelled):
-            follows_summary = i - 1 in summary_rows
+            follows_summary = i - 1 in summaries
             if not is_number(self._cells[i]):
                 if self._is_remark(i, follows_summary):
-                    summary_rows.add(i)
-            elif self._is_summary(i, follows_summary, is_computed=i in computed):
-                summary_rows.add(i)
+                    summaries.add(i)
+                continue
+            continues_block = (
+                follows_summary and i > last_numbered and is_number(self._cells[i - 1])
+            )
+            # A sample may equal a statistic by chance, so the label or the position must agree.
+            is_set_apart = self._has_label(i) or i == last_numbered + 1 or follows_summary
+            if (
+                _excludes_row(self._labels[i])
+                or continues_block
+                or (i in computed and is_set_apart)
+            ):
+                summaries.add(i)
             elif self._has_label(i) and not any(map(str.isdigit, self._labels[i])):
-                self.ambiguous.append(i)  # A label with a digit, such as "run7", names a sample.
-        return summary_rows
+                ambiguous.append(i)  # A label with a digit, such as "run7", names a sample.
+        return _Classification(summaries, ambiguous)
 
     def _is_remark(self, row: int, follows_summary: bool) -> bool:
         """Return whether an unnumbered row without a time is a remark."""
@@ -207,20 +252,6 @@ class _Rows:
             return True
         is_spreadsheet_error = self._cells[row].startswith("#")  # Such as #DIV/0!
         return self._has_label(row) and not is_spreadsheet_error
-
-    def _is_summary(self, row: int, follows_summary: bool, is_computed: bool) -> bool:
-        """Return whether the label, the position or the value of an unnumbered row excludes it."""
-        label = self._labels[row]
-        first_word = label.partition(" ")[0]
-        if STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(first_word):
-            return True
-        if _WARM_UP.match(label):
-            return True
-        if follows_summary and row > self.last_numbered and is_number(self._cells[row - 1]):
-            return True  # The row continues a block of statistics below the samples.
-        # A sample may equal a statistic by chance, so the label or the position must agree.
-        follows_samples = row - 1 == self.last_numbered
-        return is_computed and (self._has_label(row) or follows_samples or follows_summary)
 
     def _computed_rows(self, unnumbered: set[int]) -> set[int]:
         """Return the unnumbered rows whose value seems to be computed from the numbered rows."""
@@ -242,50 +273,61 @@ class _Rows:
 
     def _has_label(self, row: int) -> bool:
         """Return whether a row has a word in place of its serial number, or a unique label."""
-        if self._counters[row][:1].isalpha():
+        if self._serials[row][:1].isalpha():
             return True
         label = self._labels[row]
-        return label[:1].isalpha() and self._counts[label] == 1
+        return label[:1].isalpha() and self._label_counts[label] == 1
 
     def _last_block(self, labelled: set[int]) -> set[int]:
-        """Return the block of summary rows at the end of the table.
+        """Return the block of summary rows at the end of a table without serial numbers.
 
-        The block begins at the first definite summary. It is rejected if any of its rows resembles
-        a sample.
+        The block begins at the first definite summary below which no row resembles a sample.
         """
         labels = self._labels
         size = len(labels)
         top = size
-        while top > max(1, size - _SUMMARY_MAX) and (
-            self._counts[labels[top - 1]] == 1 or top - 1 in labelled or not labels[top - 1]
-        ):
+        while top > max(1, size - _SUMMARY_MAX):
+            label = labels[top - 1]
+            is_sample = label and self._label_counts[label] > 1 and top - 1 not in labelled
+            if is_sample:
+                break
             top -= 1
-        for i in range(top, size):
-            samples = [j for j in range(i) if j not in labelled]
-            is_name = STATISTIC_OR_NAME.fullmatch(labels[i]) is not None
-            if (
-                i in labelled
-                or (is_name and self._matches_label(i, samples))
-                or self.statistic(i, samples)
-            ):
+
+        for start in range(top, size):
+            samples = [i for i in range(start) if i not in labelled]
+            if start in labelled or self._summarises(start, samples):
                 # A label such as "n4" resembles the label of a sample such as "n3".
-                stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
-                unknown = (label for label in labels[i:] if not STATISTIC_OR_NAME.fullmatch(label))
-                if not any(label.rstrip(_DIGITS) in stems for label in unknown):
-                    return set(range(i, size))
+                stems = {labels[i].rstrip(_DIGITS) for i in samples} - {""}
+                unknown = (text for text in labels[start:] if not STATISTIC_OR_NAME.fullmatch(text))
+                if not any(text.rstrip(_DIGITS) in stems for text in unknown):
+                    return set(range(start, size))
         return set()
 
-    def _values(self, rows: Iterable[int]) -> list[float]:
-        return [number[0] for i in rows if (number := self._numbers[i])]
+    def _summarises(self, row: int, above: Sequence[int]) -> bool:
+        if STATISTIC_OR_NAME.fullmatch(self._labels[row]) and self._matches_label(row, above):
+            return True
+        return bool(self.matching_statistic(row, above))
 
-    def _is_rounded(self, row: int, exact: float) -> bool:
-        value, decimals = self._numbers[row] or (math.nan, 0)
-        return abs(value - exact) <= 0.51 * 10.0**-decimals + 1e-5 * exact
+    def _values(self, rows: Iterable[int]) -> list[float]:
+        numbers = self._numbers
+        return [value for value, _ in filter(None, (numbers[i] for i in rows))]
+
+    def _decimals(self, row: int) -> int:
+        _, decimals = self._numbers[row] or (math.nan, 0)
+        return decimals
 
     def _equals_any(self, row: int, statistics: Iterable[float]) -> bool:
-        return any(self._is_rounded(row, statistic) for statistic in statistics)
+        """Return whether a row's value could be one of the statistics after rounding."""
+        number = self._numbers[row]
+        if number is None:
+            return False
+        value, decimals = number
+        rounding = _ROUNDING * 10.0**-decimals
+        return any(
+            abs(value - exact) <= rounding + _RELATIVE_TOLERANCE * exact for exact in statistics
+        )
 
-    def statistic(self, row: int, above: Sequence[int]) -> str:
+    def matching_statistic(self, row: int, above: Sequence[int]) -> str:
         """Return "sum" or "mean" if a row's value is the sum or mean of the rows in `above`.
 
         The result is an empty string if there is no match, or if the match could be a coincidence.
@@ -294,12 +336,11 @@ class _Rows:
         if len(set(values)) < _SAMPLES_MIN:
             return ""
         total = math.fsum(values)
-        if total > 2 * max(values) and self._is_rounded(row, total):
+        if total > 2 * max(values) and self._equals_any(row, [total]):
             return "sum"
-        numbers = [self._numbers[i] for i in (row, *above)]
-        decimals = [number[1] if number else 0 for number in numbers]
-        is_finer = decimals[0] > max(decimals[1:])
-        return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
+        # A sample may equal the mean, but would not have more decimal places than the others.
+        is_mean = self._equals_any(row, [total / len(values)])
+        return "mean" if is_mean and self._decimals(row) > max(map(self._decimals, above)) else ""
 
     def _matches_label(self, row: int, above: Sequence[int]) -> bool:
         """Return whether a row's value matches the statistic that its label names.
@@ -316,6 +357,12 @@ class _Rows:
             is_next = before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]
             return not is_next
         total = math.fsum(values)
-        named = {"min": [min(values)], "max": [max(values)], "n": [float(len(values))]}
-        exact = named.get(label[:3], [total, total / len(values), median(values), len(values)])
-        return self._equals_any(row, exact)
+        if label.startswith("min"):
+            statistics = [min(values)]
+        elif label.startswith("max"):
+            statistics = [max(values)]
+        elif label == "n":
+            statistics = [len(values)]
+        else:
+            statistics = [total, total / len(values), median(values), len(values)]
+        return self._equals_any(row, statistics)

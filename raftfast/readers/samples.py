@@ -60,11 +60,12 @@ _MS_MAX = 120_000.0
 _OUTAGE_HEADING = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
 _TALLY = re.compile(
     r"\b(?:failed(?: \w+s)?|failures|timeouts|timed out|errors|no leader)(?: count)?"
-    r"[ :=]+(\d{1,6})(?! ?[-\d.%]| ?(?:m?s|to)\b)"
-    r"|\b(?<!run )(?<!trial )(\d{1,6})(?: of \d+|/\d+)?(?: more)?(?: \w+s)? "
+    r"[ :=]+(?P<after>\d{1,6})(?! ?[-\d.%]| ?(?:m?s|to)\b)"
+    r"|\b(?<!run )(?<!trial )(?P<before>\d{1,6})(?: of \d+|/\d+)?(?: more)?(?: \w+s)? "
     r"(?:failed|failures|timeouts|timed out)(?![ :=]+\d)",
     re.IGNORECASE,
 )
+"""Matches a count of failures after its label, as in "Failed: 3", or before it: "3 runs failed"."""
 _NO_LEADER = re.compile(
     r"\b(?:error|fatal|fail(?:ed)?|timeout|(?:run|trial) \d+)[:\] ].{0,20}?(?<!means )(?<!= )"
     r"(?:no (?:new )?leader|(?:not|to) elect|election (?:failed|timed out))"
@@ -72,6 +73,8 @@ _NO_LEADER = re.compile(
     r"|timed? ?out waiting for (?:a )?(?:new )?leader",
     re.IGNORECASE,
 )
+"""Matches a message about one failed election, such as "error: no leader" or "run 7 timed out"."""
+_REMARK_CHARACTERS_MAX = 200
 _REMEDY = 'write "timeout" as the time of each failed election, or add --failed-if none'
 _EMPTY_MIN = 3
 """If empty lines occur in fewer places than this, they probably just separate sessions."""
@@ -102,9 +105,11 @@ class Samples(NamedTuple):
 
     def check_titles(self, pooled: Sequence[int]) -> None:
         """Warn if the rows with these indices come from tables with different titles."""
-        first, last = self.rows[pooled[0]].line, self.rows[pooled[-1]].line
-        above = {title for line, title in self.sections.items() if line < first}
-        if any(first < line < last and title not in above for line, title in self.sections.items()):
+        first_line = self.rows[pooled[0]].line
+        last_line = self.rows[pooled[-1]].line
+        above = {title for line, title in self.sections.items() if line < first_line}
+        between = {title for line, title in self.sections.items() if first_line < line < last_line}
+        if between - above:
             problem = f"warning: {self.file.name}: tables with different titles are pooled"
             warnings.warn(f"{problem}; give each configuration its own file", Notice, 2)
 
@@ -135,7 +140,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
-    all_names = alternative_names(tables)
+    alternatives = alternative_names(tables)
     table, column = choose_table(tables, wanted)
     rows = sample_rows(table, column, wanted)
     if not rows:
@@ -146,25 +151,27 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     check_individual_times(table, names, rows, column.at, option)
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
     if may_lack_rows and width == 1 and not table.file.is_json:
-        rows = insert_empty_rows(table, column.heading, rows)
-    others = [name for i, name in enumerate(names) if i != column.at]
-    method = checked_choice(table, column, [*others, *all_names], wanted)
+        rows = _insert_empty_rows(table, column.heading, rows)
+    other_names = [name for i, name in enumerate(names) if i != column.at]
+    method = checked_choice(table, column, [*other_names, *alternatives], wanted)
 
-    unit = _unit(table, column, wanted)
-    cells = _cells(table, names, rows, column.at, wanted, unit)
+    unit = _choose_unit(table, column, wanted)
+    cells = _collect_cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the time is missing", rows[0].line)
     all_cells = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
-    times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=all_cells)
-    values_ms = [times.required_ms(cell, row.line) for row, cell in timed]
+    reader = TimeReader(
+        table.file, texts, unit=unit, is_latency=wanted.is_latency, others=all_cells
+    )
+    values_ms = [reader.required_ms(cell, row.line) for row, cell in timed]
     if wanted.is_latency:
-        times.check_latencies(values_ms)
-        values_ms = _one_way_ms(table, column, values_ms)
+        reader.check_latencies(values_ms)
+        values_ms = _halve_round_trips(table, column, values_ms)
     else:
         timed_rows = [row for row, _ in timed]
-        _check_unit(table, times, values_ms)
+        _check_unit(table, reader, values_ms)
         if 0 in values_ms and not wanted.trusts_rows:
             _check_zero(table, column, values_ms, timed_rows[values_ms.index(0)])
         if wanted.column is None:
@@ -172,19 +179,33 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
             _check_heading(table, names, column)
         values_ms = _insert_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
-        check_remarks(table, rows, len(cells) - len(timed))
+        _check_remarks(table, rows, failures=len(cells) - len(timed))
     _check_criteria(table, wanted)
     table.warn()
 
-    name = names[column.at] if others or column.name else None
-    notes = (*times.notes, *table.notes)
-    left_out = {**table.left_out, "other column": others}
-    reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
-    is_given = times.unit_source in (wanted.option("unit"), BASELINE)
-    method = replace(method, column=name or "", unit=times.unit, is_unit_given=is_given)
+    name = names[column.at] if other_names or column.name else None
+    reading = Reading(
+        file=table.file.name,
+        used={"time": len(timed)},
+        column=name,
+        unit=reader.unit,
+        notes=(*reader.notes, *table.notes),
+        left_out={**table.left_out, "other column": other_names},
+    )
+    is_unit_given = reader.unit_source in (wanted.option("unit"), BASELINE)
+    method = replace(method, column=name or "", unit=reader.unit, is_unit_given=is_unit_given)
     # Add these columns last, so that a count in a record is never read as a time or an outcome.
     names += add_outer_cells(table, rows)
-    return Samples(values_ms, rows, names, column.at, table.file, reading, method, table.sections)
+    return Samples(
+        times_ms=values_ms,
+        rows=rows,
+        names=names,
+        column=column.at,
+        file=table.file,
+        reading=reading,
+        method=method,
+        sections=table.sections,
+    )
 
 
 def _check_criteria(table: TextTable, wanted: Wanted) -> None:
@@ -195,7 +216,7 @@ def _check_criteria(table: TextTable, wanted: Wanted) -> None:
         )
 
 
-def _cells(
+def _collect_cells(
     table: TextTable,
     names: Sequence[str],
     rows: Sequence[Row],
@@ -206,14 +227,21 @@ def _cells(
     """Return each sample's row and cell, with the unit and the outcome from other columns."""
     texts = cells_with_units(table, names, rows, column)
     times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
-    outcomes = Outcomes(table, names, rows, column, times_ms, wanted.is_latency)
-    failed = outcomes.failed(wanted.failed_if)
+    outcomes = Outcomes(
+        table=table,
+        names=names,
+        rows=rows,
+        column=column,
+        times_ms=times_ms,
+        is_latency=wanted.is_latency,
+    )
+    failed = outcomes.find_failures(wanted.failed_if)
     cells = []
     for index, (row, cell) in enumerate(zip(rows, texts, strict=True)):
         if index in failed and wanted.is_latency:
             table.left_out["failed measurement"].append("")
         elif index in failed:
-            cells.append((row, "failed"))
+            cells.append((row, "failed"))  # `NEVER` matches this, so the time becomes inf.
         elif cell == "-1" and not wanted.is_latency:
             criterion = quoted(f"{names[column]}=-1")
             problem = f"-1 is not a time; if it means no leader, add --failed-if {criterion}"
@@ -232,30 +260,33 @@ def _is_missing(cell: str) -> bool:
     return not cell[:1].isdigit() and (cell.lower() in EMPTY or NEVER.fullmatch(cell) is not None)
 
 
-def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
-    """Return the unit of bare numbers. The heading overrides an option, which overrides titles."""
+def _choose_unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
+    """Return the unit of bare numbers, from the heading, the option, a title or the baseline."""
     if may_be_time(column.name):
         return seconds_if_confirmed(table, column, wanted)
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
-        unit = named_unit(table.file, column.name, table.captions, remedy)
-        baseline_units = [
-            method.unit
-            for method in wanted.earlier
-            if method.is_unit_given and method.unit in TIMES_MS
-        ]
-        return unit or (Unit(TIMES_MS[baseline_units[0]], BASELINE) if baseline_units else None)
+        return named_unit(table.file, column.name, table.captions, remedy) or _baseline_unit(wanted)
     try:
-        unit = named_unit(table.file, column.name, (), remedy)
+        unit = named_unit(table.file, column.name, titles=(), remedy=remedy)
     except InputError:
-        unit = None
+        unit = None  # The heading is ambiguous, so the option decides.
     if unit is not None and unit.ms != wanted.unit_ms:
         table.notes.append(f"{option} does not apply, as the heading names the unit")
     return unit or Unit(wanted.unit_ms, option)
 
 
-def _one_way_ms(table: TextTable, column: ChosenColumn, latencies_ms: list[float]) -> list[float]:
+def _baseline_unit(wanted: Wanted) -> Unit | None:
+    for method in wanted.earlier:
+        if method.is_unit_given and method.unit in TIMES_MS:
+            return Unit(TIMES_MS[method.unit], BASELINE)
+    return None
+
+
+def _halve_round_trips(
+    table: TextTable, column: ChosenColumn, latencies_ms: list[float]
+) -> list[float]:
     """Halve the latencies if the heading, or else a title, says that they are round trips."""
     if ONE_WAY.search(column.name) and not ROUND_TRIP.search(column.name):
         return latencies_ms
@@ -272,25 +303,25 @@ def _check_heading(table: TextTable, names: Sequence[str], column: ChosenColumn)
         raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
 
 
-def _check_unit(table: TextTable, times: TimeReader, values_ms: list[float]) -> None:
+def _check_unit(table: TextTable, reader: TimeReader, values_ms: list[float]) -> None:
     """Raise InputError if the numbers are probably not election times in ms."""
     if not values_ms:
         return
-    if not times.has_units and 0 < max(values_ms) < _MS_MIN:
-        problem = "the times look like seconds; name their unit in a heading, as in failover_s or"
-        raise table.file.fail(f"{problem} failover_ms, or with --unit")
-    if times.unit_source in ("", TITLE) and median(values_ms) > _MS_MAX:
+    if not reader.has_units and 0 < max(values_ms) < _MS_MIN:
+        remedy = "name their unit in a heading, as in failover_s or failover_ms, or with --unit"
+        raise table.file.fail(f"the times look like seconds; {remedy}")
+    is_unit_doubtful = reader.unit_source in ("", TITLE)
+    if is_unit_doubtful and median(values_ms) > _MS_MAX:
         problem = f"the median would be {duration(median(values_ms) / 1000)}, which is implausible"
-        raise table.file.fail(
-            f"{problem}; name the unit in a heading, as in failover_us, or with --unit"
-        )
+        remedy = "name the unit in a heading, as in failover_us, or with --unit"
+        raise table.file.fail(f"{problem}; {remedy}")
 
 
 def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], row: Row) -> None:
     """Raise InputError if a time of 0, which first occurs in `row`, is probably not a real time."""
     remedy = "to count 0 as a time, add --failed-if none"
-    is_first = len(values_ms) > 2 and min(values_ms[1:]) > 0
-    if is_first and column.heading is None and table.file.is_text_table:
+    is_only_first = len(values_ms) > 2 and min(values_ms[1:]) > 0
+    if is_only_first and column.heading is None and table.file.is_text_table:
         problem = "0 could be a time, or the heading that pandas writes"
         raise table.file.fail(
             f"{problem}; begin the file with the heading failover_ms, or {remedy}", 1
@@ -318,66 +349,76 @@ def _insert_failures(
     return [missing_ms(cell) if _is_missing(cell) else next(timed) for cell in cells]
 
 
-def insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
+def _insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
     """Add a row for each empty line within a single column, unless these lines are just layout."""
-    gaps = {}
+    gaps: dict[int, range] = {}  # The numbers of the empty lines, by the index of the row below.
     for i, (above, below) in enumerate(pairwise([heading or rows[0], *rows])):
         between = table.file.lines[above.line : below.line - 1]
         if below.line > above.line + 1 and not any(line.strip(" \t,;|") for line in between):
             gaps[i] = range(above.line + 1, below.line)
-    places = [i for i in gaps if i]
-    if not gaps or len(places) == len(rows) - 1:
+    block_starts = [0, *(i for i in gaps if i > 0)]
+    is_double_spaced = len(block_starts) == len(rows)
+    if not gaps or is_double_spaced:
         return rows
-    edges = [0, *places, len(rows)]
-    *sizes, last = (end - start for start, end in pairwise(edges))
-    # Batches are of equal size. However, blocks of 4 or 9 times are more likely batches that each
-    # lack one time.
-    are_batches = False
-    if len(set(sizes)) == 1:
-        are_batches = sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4)
-    empty = [Row(line, [""]) for gap in gaps.values() for line in gap]
-    what = f"{counted(len(empty), 'empty line')} among the times"
-    if are_batches or len(gaps) < _EMPTY_MIN:
-        table.report_ambiguity(f"left out {what}; {_REMEDY}")
+
+    block_sizes = [end - start for start, end in pairwise([*block_starts, len(rows)])]
+    empty_rows = [Row(line, [""]) for gap in gaps.values() for line in gap]
+    empty_lines = counted(len(empty_rows), "empty line")
+    if _are_batches(block_sizes) or len(gaps) < _EMPTY_MIN:
+        table.report_ambiguity(f"left out {empty_lines} among the times; {_REMEDY}")
         return rows
-    table.report_ambiguity(
-        f"{what} count as elections without a time; to skip them, add --failed-if none"
-    )
-    return sorted(rows + empty, key=lambda row: row.line)
+    problem = f"{empty_lines} among the times count as elections without a time"
+    table.report_ambiguity(f"{problem}; to skip them, add --failed-if none")
+    return sorted(rows + empty_rows, key=lambda row: row.line)
 
 
-def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
+def _are_batches(block_sizes: Sequence[int]) -> bool:
+    """Return whether blocks of times are of equal size. A round size may have any last block."""
+    *sizes, last_size = block_sizes
+    if len(set(sizes)) != 1:
+        return False
+    size = sizes[0]
+    # Blocks of 4 or 9 times are more likely batches of 5 or 10 that each lack one time.
+    return size % 5 == 0 or (size == last_size and size % 5 != 4)
+
+
+def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
     """Report text that suggests more failed elections than the `failures` among the rows."""
-    kinds = ("title", "comment", "note", "row")
-    around = (text for kind in kinds for text in table.left_out[kind])
-    texts = [text[:200] for text in (*table.fields, *around)]
+    left_out = table.left_out
+    around = [*left_out["title"], *left_out["comment"], *left_out["note"], *left_out["row"]]
+    texts = [text[:_REMARK_CHARACTERS_MAX] for text in (*table.fields, *around)]
     for text in texts:
-        tally = _TALLY.search(text.replace("_", " "))
-        if not tally:
-            continue
-        lacking = int(tally[1] or tally[2]) - failures
+        lacking = _failures_in_tally(text) - failures
         if 0 < lacking <= 2 * len(rows):
-            total = str(len(rows) + lacking)
-            has_total = any(total in re.findall(r"[\d.]*\d", other) for other in texts)
             problem = f"{show(text, 40)} may count failed elections, but the times show {failures}"
+            total_runs = str(len(rows) + lacking)
+            states_total = any(total_runs in re.findall(r"[\d.]*\d", other) for other in texts)
             # A JSON field named just "failed" must count the runs in the same document.
             is_failed_field = text in table.fields and text.lower().startswith("failed:")
-            table.report_ambiguity(
-                f"{problem}; {_REMEDY}", is_failed_field or has_total or _lacks_runs(rows)
-            )
+            is_confirmed = is_failed_field or states_total or _lacks_runs(rows)
+            table.report_ambiguity(f"{problem}; {_REMEDY}", is_error=is_confirmed)
             return
+
+    # No tally disagrees, so count the lines that may each stand for a failure, clearest first.
     messages = [text for text in texts if _NO_LEADER.search(text)]
-    below = [*table.left_out["comment"][len(table.comments) :], *table.left_out["note"]]
-    below += table.left_out["row"]
-    others = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
-    lines = messages or table.strays or others
+    later_comments = left_out["comment"][len(table.comments) :]
+    below = [*later_comments, *left_out["note"], *left_out["row"]]
+    mentions = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
+    lines = messages or table.strays or mentions
     if len(lines) > failures:
         problem = f"{show(lines[0], 40)} is not a time, and may stand for a failed election"
-        table.report_ambiguity(f"{problem}; {_REMEDY}", bool(messages) or _lacks_runs(rows))
+        is_confirmed = bool(messages) or _lacks_runs(rows)
+        table.report_ambiguity(f"{problem}; {_REMEDY}", is_error=is_confirmed)
+
+
+def _failures_in_tally(text: str) -> int:
+    tally = _TALLY.search(text.replace("_", " "))
+    return int(tally["after"] or tally["before"]) if tally else 0
 
 
 def _lacks_runs(rows: Sequence[Row]) -> bool:
     """Return whether the first column numbers the runs, and skips a number."""
     numbers = [int(row.cell(0)[:9]) for row in rows if row.cell(0).isdecimal()]
     steps = [after - before for before, after in pairwise(numbers)]
-    return bool(steps) and min(steps) == 1 < max(steps) and 2 * steps.count(1) > len(steps)
+    mostly_counts_up = 2 * steps.count(1) > len(steps) and min(steps) == 1
+    return mostly_counts_up and max(steps) > 1

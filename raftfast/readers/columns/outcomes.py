@@ -15,6 +15,10 @@ Without --failed-if, these values mark a failure:
 
 The words for failure are in tables/cells.py. Capitals and separators in a heading do not matter,
 and neither do affixes such as is_ or _reason.
+
+The values that mark a failure in a column are its "marks". A column that fits none of these rules
+can still be a suspect. It is reported, and rejects the file if the times of its marked rows look
+like those of aborted runs.
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ from raftfast.readers.tables.text_tables import Row, TextTable
 NONE = "none"
 """The value of --failed-if that makes every row with a time a successful election."""
 _ORDINARY_REMEDY = "if these rows are ordinary elections, add --failed-if none"
-_CRITERION = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
+_CRITERION = re.compile(r"(?P<heading>[^=<>!]+?)\s*(?P<operator>!=|==?)\s*(?P<value>.*)")
 _SUCCESS = re.compile(
     r"ok|success(?:ful)?|succeeded|pass(?:ed)?|elected|converged|recovered|completed?|finished|done"
     r"|valid|good|healthy|stable|won|found|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
@@ -70,6 +74,8 @@ _LIMIT_SPREAD = 1.02
 """Runs that end at a harness's time limit differ by less than this factor."""
 _IMMEDIATE_MS = 50
 """Runs that fail at once, as on a refused connection, are shorter than this."""
+_ROUND_LIMIT_MS = 5000
+_STATUS_VALUES_MAX = 9
 
 
 def checked_criteria(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
@@ -94,36 +100,53 @@ class Outcomes:
     times_ms: Mapping[int, float]
     is_latency: bool = False
 
-    def failed(self, criteria: Sequence[str] = ()) -> set[int]:
-        """Return the indices of the failed rows, by the user's or the default criteria."""
-        matches = filter(None, map(_CRITERION.fullmatch, criteria))
-        named = [rows for rows in map(self._matching_rows, matches) if rows is not None]
-        failed: set[int] = set().union(*named)
-        is_named = bool(named) or NONE in criteria
-        for name, cells in self._columns():
-            marks = _documented_marks(name, set(cells))
-            if not marks or self._is_setting(name, cells, marks):
-                continue
-            if not is_named:
-                failed |= self._marked_rows(f"column {name}", cells, marks)
-            elif others := {cells[i] for i in self.times_ms.keys() - failed} & marks:
-                self.table.notes.append(f"--failed-if overrules {name}={listed([min(others)])}")
-        for name, cells in () if is_named else self._columns():
-            failed |= self._suspected_rows(name, cells, failed)
+    def find_failures(self, criteria: Sequence[str] = ()) -> set[int]:
+        """Return the indices of the failed rows, by the user's or the default criteria.
+
+        The table gets a note on each column that decided, and an ambiguity for each suspect.
+        """
+        failed: set[int] = set()
+        has_criteria = NONE in criteria
+        for criterion in filter(None, map(_CRITERION.fullmatch, criteria)):
+            rows = self._apply_criterion(criterion)
+            if rows is not None:
+                failed |= rows
+                has_criteria = True
+        if has_criteria:
+            self._note_overruled_marks(failed)
+            return failed
+
+        for name, cells, marks in self._documented_columns():
+            failed |= self._mark_rows(f"column {name}", cells, marks)
+        for name, cells in self._other_columns():
+            failed |= self._examine_suspect(name, cells, failed)
         return failed
 
-    def _columns(self) -> Iterator[tuple[str, list[str]]]:
+    def _note_overruled_marks(self, failed: set[int]) -> None:
+        for name, cells, marks in self._documented_columns():
+            if overruled := {cells[i] for i in self.times_ms.keys() - failed} & marks:
+                self.table.notes.append(f"--failed-if overrules {name}={listed([min(overruled)])}")
+
+    def _documented_columns(self) -> Iterator[tuple[str, list[str], set[str]]]:
+        """Yield the name, the cells and the marks of each column that the default criteria fit."""
+        for name, cells in self._other_columns():
+            marks = _documented_marks(name, set(cells))
+            if marks and not self._is_setting(name, cells, marks):
+                yield name, cells, marks
+
+    def _other_columns(self) -> Iterator[tuple[str, list[str]]]:
         for i, name in enumerate(self.names):
             if i != self.column:
                 yield name, [row.cell(i) for row in self.rows]
 
-    def _marked_rows(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
+    def _mark_rows(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
         rows = {i for i, cell in enumerate(cells) if cell in marks}
         self.table.notes.append(f"{source} marks {len(rows):,} as failed")
         return rows
 
-    def _matching_rows(self, criterion: re.Match[str]) -> set[int] | None:
-        heading, operator, value = criterion.groups()
+    def _apply_criterion(self, criterion: re.Match[str]) -> set[int] | None:
+        """Return the rows that a value of --failed-if marks, or None if its column is missing."""
+        heading, operator, value = criterion.group("heading", "operator", "value")
         if (column := column_named(heading, self.names)) is None:
             # JSON records may have a field only if they failed, and a plain list has no fields.
             is_needed = len(self.names) > 1 and not self.table.file.is_json
@@ -133,9 +156,9 @@ class Outcomes:
             return None
         cells = [row.cell(column) for row in self.rows]
         distinct = set(cells)
-        equal = {cell for cell in distinct if _value(cell) == _value(value)}
+        equal = {cell for cell in distinct if _canonical_value(cell) == _canonical_value(value)}
         marks = distinct - equal if operator == "!=" else equal
-        return self._marked_rows(f"--failed-if {criterion[0]}", cells, marks)
+        return self._mark_rows(f"--failed-if {criterion[0]}", cells, marks)
 
     def _is_setting(self, name: str, cells: Sequence[str], marks: set[str]) -> bool:
         """Return whether a column such as timeout=1 marks every row, despite ordinary times."""
@@ -146,28 +169,33 @@ class Outcomes:
         vary = max(times_ms) > _LIMIT_SPREAD * min(times_ms)
         return is_ambiguous and vary and median(times_ms) > _IMMEDIATE_MS
 
-    def _suspected_rows(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
-        """Report a column that may mark failures. Return the rows whose times prove it."""
+    def _examine_suspect(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
+        """Report a column that may mark further failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
         values = {cell for cell, _ in timed}
+        # Documented marks remain only if `_is_setting` took their column for a setting.
         if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
             self._report_suspect(name, min(marks), "all rows")
             return set()
         if likely := _likely_marks(name, values):
             marked_ms, unmarked_ms = _split_times(timed, likely)
+            # The wording already suggests failures, so the times need not differ by any margin.
             if unmarked_ms and _stand_out(marked_ms, unmarked_ms, shorter=1, longer=1):
                 problem = f"column {name} seems to mark failures, and their times confirm it"
                 if not self.is_latency:
                     problem += f"; {_ORDINARY_REMEDY}"
                 self.table.report_ambiguity(problem)
-                return self._marked_rows(f"column {name}", cells, likely)
-        self._report_best_suspect(name, timed, likely, failed)
+                return self._mark_rows(f"column {name}", cells, likely)
+        self._report_best_suspect(name, timed, likely, has_failures=bool(failed))
         return set()
 
     def _report_best_suspect(
-        self, name: str, timed: Sequence[tuple[str, float]], likely: set[str], failed: set[int]
+        self, name: str, timed: Sequence[tuple[str, float]], likely: set[str], *, has_failures: bool
     ) -> None:
-        """Report the rarest value whose times stand out, or else one that its wording suggests."""
+        """Reject the rarest value whose times stand out, or warn of one that its wording suggests.
+
+        `timed` has the cell and the time of each row that is not known to have failed.
+        """
         values = {cell for cell, _ in timed}
         topic = _topic(name)
         is_about_leader = _LEADER.fullmatch(topic.removesuffix(" changed"))
@@ -191,7 +219,7 @@ class Outcomes:
             count, value = min(confirmed)
             where = f"{counted(count, 'row')}, whose times are far from all others"
             self._report_suspect(name, value, where, is_error=True)
-        elif suggested and not failed:
+        elif suggested and not has_failures:
             count, value = min(suggested)
             self._report_suspect(name, value, counted(count, "row"))
 
@@ -207,9 +235,11 @@ class Outcomes:
 
 def column_named(heading: str, names: Sequence[str]) -> int | None:
     """Return the index of the column with a heading, or with a number that counts from 1."""
-    accepted = [name.lower() for name in names]
-    accepted += [str(i + 1) for i in range(len(names))]
-    return accepted.index(heading.lower()) % len(names) if heading.lower() in accepted else None
+    lower_names = [name.lower() for name in names]
+    if heading.lower() in lower_names:
+        return lower_names.index(heading.lower())
+    numbers = [str(i + 1) for i in range(len(names))]
+    return numbers.index(heading) if heading in numbers else None
 
 
 def as_option(names: Sequence[str], *columns: int) -> str:
@@ -222,6 +252,7 @@ def as_option(names: Sequence[str], *columns: int) -> str:
 
 
 def _topic(heading: str) -> str:
+    """Return a heading's words without affixes: "failed" for "isFailed" or "failed_reason"."""
     return _AFFIXES.sub("", " ".join(split_words(heading)))
 
 
@@ -237,7 +268,7 @@ class _Values:
 
 
 def _documented_marks(heading: str, values: set[str]) -> set[str]:
-    """Return the values that mark a failure. The cases are the table of headings in the manual."""
+    """Return the values that mark a failure, by the rules at the top of this module."""
     topic = _topic(heading)
     column = _Values(values)
     if _EXIT_CODE.fullmatch(topic):
@@ -324,7 +355,7 @@ def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
     is_flag = all(parse_bool(cell) is not None or not cell for cell in values)
     if set(split_words(heading)) & {"split", "round", "rounds", "retries"}:
         return []  # These columns explain why some elections take a multiple of the timeout.
-    if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
+    if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) <= _STATUS_VALUES_MAX):
         return [{cell} for cell in values if not _SUCCESS.fullmatch(cell)]
     return [{cell} for cell in values if cell.lower() in _NO_VALUE or cell.lower() in _NO_LEADER]
 
@@ -340,19 +371,29 @@ def _split_times(
 def _stand_out(
     marked_ms: Sequence[float], unmarked_ms: Sequence[float], shorter: float, longer: float
 ) -> bool:
-    """Return whether the marked times look like aborted runs: very short, or at a time limit."""
+    """Return whether each marked time looks like an aborted run: very short, or at a time limit.
+
+    `shorter` and `longer` are the factors by which it must differ from all unmarked times.
+    """
     short_ms = min(unmarked_ms) / shorter
-    if not (late := [ms for ms in marked_ms if ms >= short_ms]):
+    long_ms = [ms for ms in marked_ms if ms >= short_ms]
+    if not long_ms:
         return True
-    # One or two times show a limit only if they are near a multiple of 5 s.
-    limit_ms = min(late) if len(late) > 2 else min(late) // 5000 * 5000
-    return min(late) > longer * max(unmarked_ms) and max(late) < _LIMIT_SPREAD * limit_ms
+    limit_ms = min(long_ms)
+    if len(long_ms) <= 2:
+        # One or two times show a limit only if they are just above a round number.
+        limit_ms = limit_ms // _ROUND_LIMIT_MS * _ROUND_LIMIT_MS
+    are_at_limit = max(long_ms) < _LIMIT_SPREAD * limit_ms
+    return are_at_limit and min(long_ms) > longer * max(unmarked_ms)
 
 
-def _value(cell: str) -> object:
+def _canonical_value(cell: str) -> object:
     """Return a value that is equal for different spellings, such as 1, 1.0 and True."""
-    if is_number(cell) and cell[-1].isdigit() and (number := numbers_in([cell])[0]):
-        return number[0]
+    is_bare_number = is_number(cell) and cell[-1].isdigit()
+    if is_bare_number and (number := numbers_in([cell])[0]):
+        value, _ = number
+        return value
     if cell.lower() == "null":  # The null of JSON is read as an empty cell.
         return ""
-    return cell.lower() if parse_bool(cell) is None else parse_bool(cell)
+    flag = parse_bool(cell)
+    return cell.lower() if flag is None else flag

@@ -1,12 +1,17 @@
-"""Reads latencies between servers or regions from a matrix or from a list of pairs."""
+"""Reads latencies between servers or regions from a matrix or from a list of pairs.
+
+A table is first rearranged into a square of cells, whose rows are in the order of its columns. The
+cells are then read as times, and these become one-way latencies between the places.
+"""
 
 from __future__ import annotations
 
 import math
 import re
 from collections.abc import Sequence
-from itertools import combinations, permutations
+from itertools import combinations, pairwise, permutations
 from pathlib import PurePath
+from typing import NamedTuple
 
 from raftfast._util.error_messages import Origin, listed, show
 from raftfast._util.wording import counted, joined
@@ -42,6 +47,18 @@ _STATISTICS = re.compile(
     r"min|max|dev|sd|jitter|loss|p\d|count|sent|rec|best|worst|last", re.IGNORECASE
 )
 _NOT_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
+_DIAGONAL_FACTOR_MAX = 1.1
+
+_Times = list[list[float | None]]
+"""The time in each cell of a square, in ms, or None if the cell is empty."""
+
+
+class _Square(NamedTuple):
+    """A table's top-left cell, the names of its places if it has any, and its rows of latencies."""
+
+    corner: str
+    names: list[str]
+    rows: list[Row]
 
 
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
@@ -61,64 +78,69 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
 
 def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
-    are_pairs = _arrange_pairs(table)
-    _move_names(table.rows)
+    were_pairs = _convert_pairs(table)
+    _move_names_to_front(table.rows)
     _fill_triangle(table.rows)
-    corner, names, rows = _split_names(table)
-    _check_kind(table, " ".join([corner, *table.titles]), round_trip)
-    _check_square(table, names, rows)
-    width = len(rows)
-    labels = [f"{i + 1} ({names[i]})" if names else str(i + 1) for i in range(width)]
+    square = _split_names(table)
+    _check_kind(table, " ".join([square.corner, *table.titles]), round_trip)
+    _check_square(table, square.names, square.rows)
+    places = range(len(square.rows))
+    labels = [f"{i + 1} ({square.names[i]})" if square.names else str(i + 1) for i in places]
 
     remedy = "name the unit in the first cell, such as RTT (ms)"
-    unit = named_unit(table.file, corner, table.captions, remedy)
-    cells = (cell for row in rows for cell in row.cells if cell.lower() not in EMPTY)
-    times = TimeReader(table.file, cells, unit=unit, is_latency=True)
-    cells_ms: list[list[float | None]] = [[None] * width for _ in rows]
-    for i, row in enumerate(rows):
+    unit = named_unit(table.file, square.corner, table.captions, remedy)
+    cells = (cell for row in square.rows for cell in row.cells if cell.lower() not in EMPTY)
+    reader = TimeReader(table.file, cells, unit=unit, is_latency=True)
+    cells_ms: _Times = [[None] * len(places) for _ in places]
+    for i, row in enumerate(square.rows):
         for j, cell in enumerate(row.cells):
             if cell.lower() not in EMPTY:
-                cells_ms[i][j] = times.required_ms(cell, row.line, _where(labels, i, j))
+                cells_ms[i][j] = reader.required_ms(cell, row.line, _where(labels, i, j))
     _clear_zero_triangle(table, cells_ms, round_trip)
-    if not are_pairs:
-        _check_diagonal(table, cells_ms, rows)
+    if not were_pairs:
+        _check_diagonal(table, cells_ms, square.rows)
 
     factor = 0.5 if round_trip else 1.0
-    matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
-    for i, j in permutations(range(width), 2):
+    matrix = [[0.0] * len(places) for _ in places]  # A server sends no messages to itself.
+    for i, j in permutations(places, 2):
         time_ms = cells_ms[i][j]
         opposite_ms = cells_ms[j][i]
         if round_trip and time_ms is None:
             time_ms = opposite_ms
         if time_ms is None:
-            raise table.file.fail(f"{_where(labels, i, j)}the latency is missing", rows[i].line)
+            problem = "the latency is missing"
+            raise table.file.fail(_where(labels, i, j) + problem, square.rows[i].line)
         if round_trip and time_ms == 0 and (opposite_ms or 0.0) > _ROUNDED_MS:
             problem = f"a round trip of 0 contradicts the {opposite_ms:g} ms in the other direction"
             problem += "; leave the cell empty"
-            raise table.file.fail(_where(labels, i, j) + problem, rows[i].line)
+            raise table.file.fail(_where(labels, i, j) + problem, square.rows[i].line)
         matrix[i][j] = factor * time_ms
-    times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
-    diagonal_ms = [cells_ms[i][i] or 0.0 for i in range(width)]
-    within_ms = tuple(factor * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
-    latencies = Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms)
-    return latencies, _reading(table, times, cells_ms, round_trip)
+    reader.check_latencies([matrix[i][j] for i, j in permutations(places, 2)])
+    diagonal_ms = [cells_ms[i][i] or 0.0 for i in places]
+    within_ms = tuple((factor * time_ms) or _WITHIN_MS for time_ms in diagonal_ms)
+    latencies = Latencies(tuple(map(tuple, matrix)), tuple(square.names), within_ms)
+    return latencies, _reading(table, reader, cells_ms, round_trip)
 
 
 def _where(labels: Sequence[str], i: int, j: int) -> str:
     return f"row {labels[i]}, column {labels[j]}: "
 
 
-def _reading(
-    table: TextTable, times: TimeReader, cells_ms: list[list[float | None]], round_trip: bool
-) -> Reading:
+def _reading(table: TextTable, reader: TimeReader, cells_ms: _Times, round_trip: bool) -> Reading:
     width = len(cells_ms)
-    notes = [*times.notes, *table.notes]
+    notes = [*reader.notes, *table.notes]
     if round_trip:
         notes.append("round trips are halved")
     if mirrored := sum(cells_ms[i][j] is None for i, j in permutations(range(width), 2)):
         notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
     used = {"place": width, "value": sum(ms is not None for row in cells_ms for ms in row)}
-    return Reading(table.file.name, used, None, times.unit, tuple(notes), table.left_out)
+    return Reading(
+        file=table.file.name,
+        used=used,
+        unit=reader.unit,
+        notes=tuple(notes),
+        left_out=table.left_out,
+    )
 
 
 def _check_square(table: TextTable, names: Sequence[str], rows: Sequence[Row]) -> None:
@@ -137,21 +159,17 @@ def _check_square(table: TextTable, names: Sequence[str], rows: Sequence[Row]) -
         raise file.fail(f"has {counted(len(names), 'heading')} for {counted(width, 'column')}")
 
 
-def _check_diagonal(
-    table: TextTable, times_ms: list[list[float | None]], rows: Sequence[Row]
-) -> None:
+def _check_diagonal(table: TextTable, times_ms: _Times, rows: Sequence[Row]) -> None:
     """Raise InputError if a place is clearly further from itself than from another place."""
     for i, row in enumerate(times_ms):
         nearest_ms = min((ms for j, ms in enumerate(row) if ms and j != i), default=math.inf)
-        if (row[i] or 0.0) > 1.1 * nearest_ms + _ROUNDED_MS:
+        if (row[i] or 0.0) > _DIAGONAL_FACTOR_MAX * nearest_ms + _ROUNDED_MS:
             problem = f"the diagonal has {row[i]:g} ms, but must be the smallest value in its row"
             remedy = "if each row is a pair of places, begin with the heading from,to,rtt_ms"
             raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
 
 
-def _clear_zero_triangle(
-    table: TextTable, times_ms: list[list[float | None]], round_trip: bool
-) -> None:
+def _clear_zero_triangle(table: TextTable, times_ms: _Times, round_trip: bool) -> None:
     """Treat the upper or lower triangle of a matrix as empty if it contains only zeros.
 
     Raises InputError instead if the matrix contains one-way latencies.
@@ -167,7 +185,7 @@ def _clear_zero_triangle(
                 times_ms[i][j] = None
 
 
-def _arrange_pairs(table: TextTable) -> bool:
+def _convert_pairs(table: TextTable) -> bool:
     """Convert a list of pairs of places to a matrix. Return whether the table was such a list."""
     first = table.rows[0]
     # A pair without a latency consists only of text, like a heading.
@@ -182,7 +200,7 @@ def _arrange_pairs(table: TextTable) -> bool:
 
     headings = heading or [""] * len(pairs[0].cells)
     others = [i for i in range(len(headings)) if i not in endpoints]
-    column = _latency_column(table, heading, others, pairs)
+    column = _choose_latency_column(table, heading, others, pairs)
     latencies = _latencies_by_pair(table, headings, pairs, endpoints, column)
     names = list(dict.fromkeys(name for between in latencies for name in between))
     if len(names) ** 2 > CELLS_MAX:
@@ -201,11 +219,15 @@ def _latencies_by_pair(
     """Return the latency cell of each pair of places. It is empty if the measurement failed."""
     texts = cells_with_units(table, headings, rows, column)
     times_ms = rough_times_ms(texts, None)
-    failed = Outcomes(table, headings, rows, column, times_ms, is_latency=True).failed()
+    outcomes = Outcomes(
+        table=table, names=headings, rows=rows, column=column, times_ms=times_ms, is_latency=True
+    )
+    failed = outcomes.find_failures()
     table.warn()
     latencies: dict[tuple[str, str], str] = {}
+    from_column, to_column = endpoints
     for index, row in enumerate(rows):
-        between = (row.cell(endpoints[0]), row.cell(endpoints[1]))
+        between = (row.cell(from_column), row.cell(to_column))
         if row.cell(len(headings)) or not all(between):
             problem = f"must have {len(headings)} cells, among them two names and a latency"
             raise table.file.fail(problem, row.line)
@@ -247,11 +269,14 @@ def _are_numbered_pairs(heading: Sequence[str], rows: Sequence[Row]) -> bool:
     # Numbered servers look like latencies, so rely on the headings to identify them.
     for i, name in enumerate(heading):
         if _LATENCY.search(name) or unit_words(name) or _TYPICAL.fullmatch(name):
-            return i == 2 and all(cell.isdecimal() for row in rows for cell in row.cells[:2])
+            follows_two_columns = i == 2
+            return follows_two_columns and all(
+                cell.isdecimal() for row in rows for cell in row.cells[:2]
+            )
     return False
 
 
-def _latency_column(
+def _choose_latency_column(
     table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
 ) -> int:
     """Return the latency column of a list of pairs, and report the other columns as left out."""
@@ -282,23 +307,29 @@ def _preferred_columns(heading: Sequence[str], columns: list[int]) -> list[int]:
     return latencies
 
 
-def _move_names(rows: Sequence[Row]) -> None:
+def _move_names_to_front(rows: Sequence[Row]) -> None:
+    """If a later column lists the names that head the other columns, make it the first column."""
     heading, *others = rows
-    if not others or any(len(row.cells) != len(heading.cells) for row in others):
+    if not heading.is_text or not others:
+        return
+    if any(len(row.cells) != len(heading.cells) for row in others):
         return
     for i in range(1, len(heading.cells)):
         if {row.cells[i] for row in others} == set(heading.cells) - {heading.cells[i]}:
-            for row in rows if heading.is_text else ():
+            for row in rows:
                 row.cells.insert(0, row.cells.pop(i))
             return
 
 
 def _fill_triangle(rows: list[Row]) -> None:
     """Pad the rows of a triangular matrix with empty cells."""
-    lengths = [len(row.cells) for row in rows[1:]]
-    if len(lengths) > 1 and lengths == list(range(lengths[0], lengths[0] + len(lengths))):
-        for row in rows[1:] if _has_names(rows[0].cells) else ():
-            row.cells += [""] * (max(len(rows[0].cells), lengths[-1]) - len(row.cells))
+    heading, *others = rows
+    lengths = [len(row.cells) for row in others]
+    is_triangle = len(lengths) > 1 and all(below == above + 1 for above, below in pairwise(lengths))
+    if is_triangle and _has_names(heading.cells):
+        width = max(len(heading.cells), lengths[-1])
+        for row in others:
+            row.cells += [""] * (width - len(row.cells))
 
 
 def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
@@ -309,69 +340,83 @@ def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
         raise table.file.fail("has round trips; use network.matrix_rtt_ms")
 
 
-def _split_names(table: TextTable) -> tuple[str, list[str], list[Row]]:
-    """Return the top-left cell, the names of the places, and the rows in column order."""
+def _split_names(table: TextTable) -> _Square:
+    """Separate the latencies from the names, which may head the columns, the rows, or both."""
     rows = table.rows
     heading: list[str] = []
-    if _has_names(rows[0].cells) or _has_numbered_names(rows):
+    are_numbered = _has_numbered_names(rows)
+    if are_numbered or _has_names(rows[0].cells):
         heading = rows[0].cells
         rows = rows[1:]
     if not rows:
         raise table.file.fail("has a heading but no rows")
     has_row_names = all(len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows)
-    if not has_row_names and not _has_numbered_names(table.rows):
-        if heading and len(heading) != len(rows[0].cells):
-            columns = counted(len(rows[0].cells), "column")
-            problem = f"has {counted(len(heading), 'heading')} for {columns}"
+    if not (has_row_names or are_numbered):
+        width = len(rows[0].cells)
+        if heading and len(heading) != width:
+            problem = f"has {counted(len(heading), 'heading')} for {counted(width, 'column')}"
             raise table.file.fail(problem)
-        return "", heading, rows
-    names = [row.cells[0] for row in rows]
+        return _Square(corner="", names=heading, rows=rows)
+
+    row_names = [row.cells[0] for row in rows]
     rows = [Row(row.line, row.cells[1:]) for row in rows]
     if not heading:
-        return "", names, rows
-    if wide := [row for row in rows if row.cell(len(rows[0].cells))]:
-        cells = counted(len(wide[0].cells), "cell")
-        problem = f"has {cells}, but the first row has {len(rows[0].cells)}"
-        raise table.file.fail(problem, wide[0].line)
-    corner = heading[0] if len(heading) > len(rows[0].cells) else ""
-    # If every column name ends with the same unit, use that unit for the whole table.
-    parts = [name.removesuffix(")").rpartition(" (") for name in heading[-len(rows[0].cells) :]]
-    units = {unit for _, _, unit in parts}
-    if len(units) == 1 and parts[0][0] and is_unit(parts[0][2]):
-        corner = f"{corner} ({parts[0][2]})"
-        heading = [name for name, _, _ in parts]
-    return corner, *_align_rows(table, heading[-len(rows[0].cells) :], names, rows)
+        return _Square(corner="", names=row_names, rows=rows)
+    width = len(rows[0].cells)
+    for row in rows:
+        if row.cell(width):
+            problem = f"has {counted(len(row.cells), 'cell')}, but the first row has {width}"
+            raise table.file.fail(problem, row.line)
+    corner = heading[0] if len(heading) > width else ""
+    corner, column_names = _move_unit_to_corner(corner, heading[-width:])
+    names, rows = _align_rows(table, column_names, row_names, rows)
+    return _Square(corner, names, rows)
+
+
+def _move_unit_to_corner(corner: str, column_names: list[str]) -> tuple[str, list[str]]:
+    """Return the corner and the names, after moving a unit that all share, as in "Oslo (ms)"."""
+    parts = [name.removesuffix(")").rpartition(" (") for name in column_names]
+    first_name, _, first_unit = parts[0]
+    if first_name and is_unit(first_unit) and all(unit == first_unit for _, _, unit in parts):
+        return f"{corner} ({first_unit})", [name for name, _, _ in parts]
+    return corner, column_names
 
 
 def _align_rows(
-    table: TextTable, columns: list[str], names: list[str], rows: list[Row]
+    table: TextTable, column_names: list[str], row_names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
     """Return the names and the rows in column order, without summary rows or columns."""
-    column_keys = [normalise_name(name) for name in columns]
-    row_keys = [normalise_name(name) for name in names]
+    column_keys = [normalise_name(name) for name in column_names]
+    row_keys = [normalise_name(name) for name in row_names]
     summaries = _summary_names(column_keys, row_keys, rows)
     if column_keys == row_keys and not summaries:
-        return columns, rows  # This also allows duplicate names.
-    lines: dict[str, Row] = {}
-    for name, row in zip(row_keys, rows, strict=True):
-        if name in lines:
+        return column_names, rows  # This also allows duplicate names.
+    rows_by_key: dict[str, Row] = {}
+    for key, row in zip(row_keys, rows, strict=True):
+        if key in rows_by_key:
             raise table.file.fail("has several rows with the same name")
-        if name not in summaries:
-            lines[name] = row
-    kept = []
-    for i, name in enumerate(column_keys):
-        if name not in summaries and (name in row_keys or not _is_remark(rows, i)):
-            kept.append(i)
-    table.left_out["other column"] += [name for i, name in enumerate(columns) if i not in kept]
-    table.left_out["row"] += [name for name in names if normalise_name(name) not in lines]
-    if len(kept) != len(lines):
-        return columns, rows  # The caller reports that the table is not square.
-    if {column_keys[i] for i in kept} != lines.keys():
-        shown = f"columns are {listed(columns)}, rows {listed(names)}"
+        if key not in summaries:
+            rows_by_key[key] = row
+    kept_columns = []
+    for i, key in enumerate(column_keys):
+        if key not in summaries and (key in row_keys or not _is_remark(rows, i)):
+            kept_columns.append(i)
+    left_out = table.left_out
+    left_out["other column"] += [
+        name for i, name in enumerate(column_names) if i not in kept_columns
+    ]
+    left_out["row"] += [name for name in row_names if normalise_name(name) not in rows_by_key]
+
+    if len(kept_columns) != len(rows_by_key):
+        return column_names, rows  # `_check_square` reports this.
+    if {column_keys[i] for i in kept_columns} != rows_by_key.keys():
+        shown = f"columns are {listed(column_names)}, rows {listed(row_names)}"
         raise table.file.fail(f"{shown}; must have the same names")
-    ordered = [lines[column_keys[i]] for i in kept]
-    rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
-    return [columns[i] for i in kept], rows
+    aligned = []
+    for place in kept_columns:
+        row = rows_by_key[column_keys[place]]
+        aligned.append(Row(row.line, [row.cells[i] for i in kept_columns if i < len(row.cells)]))
+    return [column_names[i] for i in kept_columns], aligned
 
 
 def _summary_names(column_keys: list[str], row_keys: list[str], rows: list[Row]) -> set[str]:
@@ -413,9 +458,9 @@ def _has_names(cells: Sequence[str]) -> bool:
 
 def _has_numbered_names(rows: Sequence[Row]) -> bool:
     """Return whether the first row and the first column are numeric labels, not latencies."""
-    first = rows[0].cells
+    corner, *top = rows[0].cells
     side = [row.cells[0] for row in rows[1:]]
-    if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
+    if top != side or len(side) < 2 or is_number(corner) or not all(map(is_number, side)):
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
     # If the diagonal is empty, the first row could also be latencies. Accept it as labels only if

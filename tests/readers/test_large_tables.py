@@ -31,7 +31,7 @@ def test_too_many_cells_are_rejected_before_any_row_is_built(form, tmp_path, mon
     assert set(read_measured(path)) == {250}
 
     monkeypatch.delattr(go, "_Scanner")
-    for name in ("_cells", "_words"):
+    for name in ("_split_at", "_words"):
         monkeypatch.delattr(text_tables, name)
     for name in ("to_cell", "_fields"):
         monkeypatch.delattr(json_tables, name)

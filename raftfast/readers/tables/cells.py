@@ -50,6 +50,9 @@ _BOOLEANS = {
 }
 _LATENCY_MAX_MS = 5000
 """It is implausible for every latency in a network to exceed this many milliseconds."""
+# These limits decide whether a number such as 1.180 could plausibly mean 1180.
+_PLAUSIBLE_ELECTION_MS = 60_000
+_PLAUSIBLE_LATENCY_MS = 2000
 _BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _ADDRESS = re.compile(rf"{_BYTE}(?:\.{_BYTE}){{3}}")
 _DURATIONS = (
@@ -60,21 +63,28 @@ _DURATIONS = (
     # ISO 8601, as Java writes it.
     re.compile(r"P(?:(\d{1,3})D)?T(?=\d)(?:(\d{1,3})H)?(?:(\d{1,3})M)?(?:(\d{1,9}(?:[.,]\d+)?)S)?"),
 )
+"""Each pattern has four groups, which may be empty: days, hours, minutes and seconds."""
 _SETTING = re.compile(
     r"timeout|interval|heartbeat|pause|sleep|wait|limit|deadline|period|tick|ttl|lease|warm|between",
     re.IGNORECASE,
 )
 _VALUES = re.compile(r"times?\b|failover|latenc|rtt|round.?trip|values|results|unit", re.IGNORECASE)
 _NUMBER_IN_TITLE = re.compile(r"(?:[)\]]|[:=]|_\w+)\s*[:=]?\s*\d|\d\s*[(\[]")
+"""Matches where a title states a number of its own, as in "nodes: 5" or "150 (ms)"."""
+_ENDS_WITH_VALUE = re.compile(r"[:=]\s*[\d.]+\s*$")
+_CLAUSE_END = re.compile(r"[;|]|,(?![^(]*\))")
+"""Matches the punctuation between the clauses of a title, but not a comma in parentheses."""
 _SIMPLE = re.compile(r"\d+(?:\.\d+)?")
 _DECORATION = "~≈ *†‡"
 
 _WORD = re.compile(r"[^\W\d_]+")
 _CAMEL_CASE = re.compile(r"(?<=[a-z]{2})(?=[A-Z])")
+_IN_OR_UNIT = re.compile(r"(?<![^\W_])(in|unit)(?![^\W_])", re.IGNORECASE)
+# The places where a unit may stand: "RTT (ms)", "RTT in ms", "RTT ms", and in a title "rtt_ms".
 _IN_BRACKETS = re.compile(r"[(\[{](?:[^()\[\]]*[, ])?\s*([^\W\d_]+)\.?\s*[)\]}]")
 _AFTER_IN = re.compile(r"(?<![^\W_])(?:in|en|unit:?)[ _]([^\W\d_]+)(?![^\W_]|-|[ _](?:east|west))")
 _AT_END = re.compile(r"(?:^|(?<!\d)[\s_/,.-])([^\W\d_]+)[.:*]?$")
-_IN_TITLES = re.compile(r"(?:^|_)([^\W\d_]+)$")
+_AT_END_OF_TITLE = re.compile(r"(?:^|_)([^\W\d_]+)$")
 _UNIT_AFTER_NUMBER = re.compile(r"(\b\d+|\b(?:per|every|each|a)) [^\W\d_]+\.?(?=\s*[)\]}])")
 """Matches a unit in a title that does not apply to the table, as in "(one ping per 10 s)"."""
 _IGNORED_UNITS = {
@@ -98,7 +108,9 @@ _IGNORED_UNITS = {
 """The unit names that are ignored in headings, where they usually refer to dates or are
 abbreviations of other words."""
 _UNITS_LIKE_WORDS = {"s", "us", "ns", "second", "min", "с"}  # noqa: RUF001
+"""The units that count only in the usual places for a unit, because they have other meanings."""
 _HEADING_MAX = 200
+_TITLE_MAX = 1000
 _AMOUNTS = (
     "[km]?ops|operations|reqs?|requests|[kmg]i?b|[kmg]?bits?|bytes|msgs|messages|txns|writes|reads"
     "|commits|throughput"
@@ -197,29 +209,31 @@ def unit_words(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
 
 
 def _units_in(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
-    text = (
-        _UNIT_AFTER_NUMBER.sub(r"\1", heading.strip())
-        if is_title
-        else _CAMEL_CASE.sub("_", heading.strip())
-    )
-    places = (_IN_BRACKETS, _AFTER_IN, _IN_TITLES if is_title else _AT_END)
-    lowered = re.sub(r"(?i)(?<![^\W_])(in|unit)(?![^\W_])", lambda match: match[0].lower(), text)
-    for place in places:
+    if is_title:
+        text = _UNIT_AFTER_NUMBER.sub(r"\1", heading.strip())
+    else:
+        text = _CAMEL_CASE.sub("_", heading.strip())
+    # Other capitals stay, because they distinguish the region "US" from the unit "us".
+    searched = _IN_OR_UNIT.sub(lambda match: match[0].lower(), text)
+    is_us_a_region = is_title or not (text.isupper() or text.endswith("_US"))
+    for place in (_IN_BRACKETS, _AFTER_IN, _AT_END_OF_TITLE if is_title else _AT_END):
         words = [
             word
-            for word in place.findall(lowered)
+            for word in place.findall(searched)
             if _unit_factor(word) or word.lower() in _AMBIGUOUS_UNITS
         ]
         if place is not _IN_BRACKETS:
-            is_region = is_title or not (text.isupper() or text.endswith("_US"))
-            words = [word for word in words if word.lower() != "min"]
-            if is_region:
+            words = [word for word in words if word.lower() != "min"]  # This is a minimum.
+            if is_us_a_region:
                 words = [word for word in words if word != "US"]
         if words:
+            # In a name such as RTT_US, capitals mean nothing.
             if text.isupper() or "_" in text:
                 return tuple(word.lower() for word in words)
             return tuple(words)
-    words = [] if is_title else split_words(text)
+    if is_title:
+        return ()
+    words = split_words(text)
     return tuple(word for word in words if _unit_factor(word) and word not in _UNITS_LIKE_WORDS)
 
 
@@ -229,11 +243,9 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
     Raises InputError if several units are named, or if a word might not be a unit. The error
     message ends with `remedy`.
     """
-    clauses = (
-        clause for title in titles for clause in re.split(r"[;|]|,(?![^(]*\))", title[:1000])
-    )
+    clauses = (clause for title in titles for clause in _CLAUSE_END.split(title[:_TITLE_MAX]))
     about_values = filter(_may_describe_values, clauses)
-    in_titles = [word for title in about_values for word in unit_words(title, is_title=True)]
+    in_titles = [word for clause in about_values for word in unit_words(clause, is_title=True)]
     for words, source in ((unit_words(heading), HEADING), (in_titles, TITLE)):
         for word in words:
             if meanings := _AMBIGUOUS_UNITS.get(word if word == "US" else word.lower()):
@@ -249,13 +261,16 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
 
 def _may_describe_values(title: str) -> bool:
     """Return False if a unit in this title belongs to a setting, or to the title's own number."""
-    setting = _SETTING.search(title)
-    values = _VALUES.search(title)
-    if setting and (values is None or _NUMBER_IN_TITLE.search(title[setting.start() :])):
-        return values is not None and bool(unit_words(title[: setting.start()], is_title=True))
-    return not _NUMBER_IN_TITLE.search(title) or (
-        values is not None and not re.search(r"[:=]\s*[\d.]+\s*$", title)
-    )
+    names_values = _VALUES.search(title) is not None
+    if setting := _SETTING.search(title):
+        if not names_values:
+            return False  # "Timeout (ms)"
+        if _NUMBER_IN_TITLE.search(title[setting.start() :]):
+            # The values need their own unit before the setting: "Times (s) with timeout=150".
+            return bool(unit_words(title[: setting.start()], is_title=True))
+    if _NUMBER_IN_TITLE.search(title):
+        return names_values and not _ENDS_WITH_VALUE.search(title)  # Not "Total time (s): 42".
+    return True
 
 
 @lru_cache(maxsize=2**16)
@@ -268,11 +283,12 @@ def _number_and_unit(cell: str) -> tuple[str, str]:
         return "", ""
     if ":" in text or text[:1] == "P":
         for match in filter(None, (pattern.fullmatch(text) for pattern in _DURATIONS)):
-            counts = [count or 0 for count in match.groups()]
-            text = "{}d{}h{}m{}s".format(*counts).replace(",", ".")
-    parts = units.split(text)
-    if parts and (not parts[1] or parts[1].lower() in TIMES_MS):
-        return parts
+            days, hours, minutes, seconds = (count or 0 for count in match.groups())
+            text = f"{days}d{hours}h{minutes}m{seconds}s".replace(",", ".")
+    if parts := units.split(text):
+        number, unit = parts
+        if not unit or unit.lower() in TIMES_MS:
+            return number, unit
     duration_ms = units.compound_ms(text)
     return ("", "") if duration_ms is None else (f"{duration_ms:.6f}", "ms")
 
@@ -289,8 +305,8 @@ def column_values(cells: Sequence[str]) -> list[float]:
     """Return the number in each cell, or [] unless all cells hold numbers of a usable size."""
     if not all(map(is_number, cells)):
         return []
-    numbers = [number[0] for number in numbers_in(cells) if number and abs(number[0]) < 1e100]
-    return numbers if len(numbers) == len(cells) else []
+    values = [value for value, _ in filter(None, numbers_in(cells)) if abs(value) < 1e100]
+    return values if len(values) == len(cells) else []
 
 
 def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
@@ -312,11 +328,14 @@ def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
 
 def rough_times_ms(cells: Sequence[str], unit: Unit | None) -> dict[int, float]:
     """Return the numbers among the cells in ms, by their index, without rejecting any cell."""
-    return {
-        i: number[0] * TIMES_MS.get(_number_and_unit(cells[i])[1].lower(), unit.ms if unit else 1.0)
-        for i, number in enumerate(numbers_in(cells))
-        if number
-    }
+    default_ms = unit.ms if unit else 1.0
+    times_ms = {}
+    for i, number in enumerate(numbers_in(cells)):
+        if number:
+            value, _ = number
+            _, own_unit = _number_and_unit(cells[i])
+            times_ms[i] = value * TIMES_MS.get(own_unit.lower(), default_ms)
+    return times_ms
 
 
 def parse_bool(cell: str) -> bool | None:
@@ -348,32 +367,37 @@ class TimeReader:
         self._unit = unit
         self._unit_ms = unit.ms if unit else 1.0
         parts = {_number_and_unit(cell) for cell in cells}
-        self._factors = {TIMES_MS[unit.lower()] if unit else None for _, unit in parts}
+        cell_units = {cell_unit for _, cell_unit in parts}
+        self._has_bare_numbers = "" in cell_units
+        self._cell_units_ms = {TIMES_MS[name.lower()] for name in cell_units if name}
         numbers = [number for number, _ in parts]
         has_point = all(map(_SIMPLE.fullmatch, numbers)) and "." in map(units.decimal_mark, numbers)
         self._decimal = "." if has_point else self._decimal_mark(sorted(parts), others, is_latency)
 
     @property
     def has_units(self) -> bool:
-        return self._unit is not None or self._factors != {None}
+        are_all_bare = self._has_bare_numbers and not self._cell_units_ms
+        return self._unit is not None or not are_all_bare
 
     @property
     def unit_source(self) -> str:
         """Where the unit comes from, or an empty string if milliseconds are merely assumed."""
-        if None not in self._factors:
+        if not self._has_bare_numbers:
             return "the cells"
         return self._unit.source if self._unit else ""
 
     @property
     def unit(self) -> str:
         """The units of the cells, as a string for a report."""
-        factors = {self._unit_ms if factor is None else factor for factor in self._factors}
-        return joined([units.time_symbol(factor) for factor in sorted(factors)] or ["ms"])
+        units_ms = set(self._cell_units_ms)
+        if self._has_bare_numbers:
+            units_ms.add(self._unit_ms)
+        return joined([units.time_symbol(unit_ms) for unit_ms in sorted(units_ms)] or ["ms"])
 
     @property
     def notes(self) -> tuple[str, ...]:
         """A note on how the unit for bare numbers was chosen, unless the heading names the unit."""
-        if None not in self._factors or (self._unit and self._unit.source == HEADING):
+        if not self._has_bare_numbers or (self._unit and self._unit.source == HEADING):
             return ()
         if self._unit is None:
             return ("numbers without a unit are taken as ms",)
@@ -398,7 +422,8 @@ class TimeReader:
         if has_only_dots and not self._may_be_thousands(ambiguous, parts, is_latency):
             return "."
 
-        example = with_comma[0] if with_comma else ambiguous[0][0]
+        first_number, _ = ambiguous[0]
+        example = with_comma[0] if with_comma else first_number
         low, high = units.readings(example) or ("", "")
         problem = f"{example} could be {low} or {high}, and no other number shows which"
         remedy = f"write {low} or {high} without a thousands separator"
@@ -414,12 +439,12 @@ class TimeReader:
         pairs = zip(dotted, factors, strict=True)
         longest_ms = max(1000 * float(number) * factor for (number, _), factor in pairs)
         if not is_latency:
-            return longest_ms < 60_000
+            return longest_ms < _PLAUSIBLE_ELECTION_MS
         if min(factors) < 1:
             return True  # Thousands of microseconds are an ordinary latency.
         # Beside a latency such as 950, 1.180 may well mean 1180.
         has_three_digits = any(number.isdecimal() and len(number) == 3 for number, _ in parts)
-        return has_three_digits and longest_ms < 2000
+        return has_three_digits and longest_ms < _PLAUSIBLE_LATENCY_MS
 
     def ms(self, cell: str) -> float | None:
         """Return a cell's time in ms, or None if the cell is not a time from 0 to 1e9 ms."""
@@ -427,7 +452,8 @@ class TimeReader:
         value = units.parse_decimal(number, self._decimal) if number else None
         if value is None:
             return None
-        value_ms = value * (TIMES_MS[unit.lower()] if unit else self._unit_ms) + 0.0
+        unit_ms = TIMES_MS[unit.lower()] if unit else self._unit_ms
+        value_ms = value * unit_ms + 0.0  # The addition turns -0.0 into 0.0.
         return value_ms if 0.0 <= value_ms <= MS_MAX else None
 
     def check_latencies(self, latencies_ms: Sequence[float]) -> None:

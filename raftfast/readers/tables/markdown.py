@@ -1,4 +1,9 @@
-"""Finds the tables of a Markdown file, each with the text around it."""
+"""Finds the tables of a Markdown file, each with the text around it.
+
+The file is cut into sections, one for each title and for each further table below a title. Sections
+with the same headings are pooled, and `split_table` parses their rows. The text around them, and
+the other tables, are kept because they may name the unit or report failed elections.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +32,8 @@ from .cells import (
 )
 from .text_tables import TextTable, clean_cell, is_markdown_line, split_table
 
-_TITLE = re.compile(r"(#{1,6}) +(?!\|)(.*)")
-_FENCE = re.compile(r"\s*(?:[-*+] |\d+[.)] )?(`{3,}|~{3,})([^`]*)")
+_TITLE = re.compile(r"(?P<signs>#{1,6}) +(?!\|)(?P<text>.*)")
+_FENCE = re.compile(r"\s*(?:[-*+] |\d+[.)] )?(?P<marks>`{3,}|~{3,})(?P<language>[^`]*)")
 _HTML_COMMENT = re.compile(r"^ {0,3}<!--.*?(?:-->|\Z)", re.MULTILINE | re.DOTALL)
 _DELIMITER_CELL = re.compile(r":?-+:?")
 _FAILED_RUNS = re.compile(r"(?:failed|timed out)(?: (?:runs|trials|elections))?|failures")
@@ -39,6 +44,9 @@ _TRIAL_HEADINGS = ("run", "trial")
 _CELL_WORDS_MAX = 3  # A line with longer cells is a sentence.
 _TRIALS_MIN = 3  # A shorter table is rather a summary.
 _TABLES_MAX = 100  # Each table takes a pass over the file.
+# These stand in for characters that are not syntax, until `clean_cell` turns them back.
+_TEXT_BAR = "\N{FULLWIDTH VERTICAL LINE}"
+_TEXT_NUMBER_SIGN = "\N{FULLWIDTH NUMBER SIGN}"
 
 
 @dataclass
@@ -72,8 +80,7 @@ def _plain_lines(written: tuple[str, ...]) -> tuple[str, ...]:
     for at, line in enumerate(lines):
         if "|" not in line or line.lstrip().startswith("#"):
             continue
-        # `clean_cell` turns these full-width characters back into a bar and a number sign.
-        *cells, last = line.replace("\\|", "\uff5c").split("|")
+        *cells, last = line.replace("\\|", _TEXT_BAR).split("|")
         if not line.lstrip().startswith("|"):  # Otherwise, a comment may follow the last bar.
             last = _without_comment_signs(last)
         lines[at] = "|".join([*map(_without_comment_signs, cells), last])
@@ -90,7 +97,7 @@ def _without_comment_signs(cell: str) -> str:
     value = clean_cell(cell.partition("#")[0])
     if is_number(value) or NEVER.fullmatch(value):
         return cell
-    return cell.replace("#", "\uff03")
+    return cell.replace("#", _TEXT_NUMBER_SIGN)
 
 
 def _without_rows(comment: re.Match[str]) -> str:
@@ -122,31 +129,32 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     file.check_cells(sum(line.count("|") for line in file.lines))
     file = replace(file, lines=_plain_lines(file.lines))
     sections = _sections(file.lines)
-    by_headings: dict[tuple[str, ...], list[_Section]] = {}
-    for section in sections:
-        if section.headings:
-            by_headings.setdefault(section.headings, []).append(section)
-    if len(by_headings) > _TABLES_MAX:
+    table_sections = [section for section in sections if section.headings]
+    pools: dict[tuple[str, ...], list[_Section]] = {}
+    for section in table_sections:
+        pools.setdefault(section.headings, []).append(section)
+    if len(pools) > _TABLES_MAX:
         raise file.fail(f"has over {_TABLES_MAX} different tables; keep the table with the times")
 
-    counts = [_count_measurements(file, section) for section in sections]
+    measurement_counts = [_count_measurements(file, section) for section in sections]
+    measured_sections = compress(sections, measurement_counts)
     all_text = _lines_in(section.text for section in sections)
-    shared_text = all_text - _lines_in(section.text for section in compress(sections, counts))
+    shared_text = all_text - _lines_in(section.text for section in measured_sections)
 
-    def read(own: list[_Section]) -> TextTable:
-        table = _table(file, own, shared_text, spaces)
-        _add_failures(file, table, own, [section for section in sections if section.headings])
+    def read(pool: list[_Section]) -> TextTable:
+        table = _parse_table(file, pool, shared_text, spaces)
+        _add_failures(file, table, pool, table_sections)
         return table
 
-    tables = [replace(read(own), parts=_parts(own, read)) for own in by_headings.values()]
-    titles = [own[0].title for own in by_headings.values()]
+    tables = [replace(read(pool), parts=_readers_by_title(pool, read)) for pool in pools.values()]
+    titles = [pool[0].title for pool in pools.values()]
     # A few numbers beside a longer table are only remarks.
     plain_rows = sum(_is_plain_row(file.lines[at]) for at in all_text)
-    if plain_rows > max(1, sum(counts)):
+    if plain_rows > max(1, sum(measurement_counts)):
         with suppress(InputError):  # The text need not be a table.
             tables.append(split_table(_keep_lines(file, all_text), spaces=spaces))
             titles.append("")
-    elif all(_lists_settings(file, section) for section in sections if section.headings):
+    elif all(_lists_settings(file, section) for section in table_sections):
         # Read the whole file, so that settings do not stand in for times in an unknown form.
         return [split_table(file, spaces=spaces)]
     if len(tables) == 1:
@@ -157,31 +165,34 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     return tables
 
 
-def _parts(
-    pooled: list[_Section], read: Callable[[list[_Section]], TextTable]
+def _readers_by_title(
+    pool: list[_Section], read: Callable[[list[_Section]], TextTable]
 ) -> dict[str, Callable[[], TextTable]]:
+    """Return a function for each title with which --column can select a part of a pooled table."""
     by_title: dict[str, list[_Section]] = {}
-    for section in pooled:
+    for section in pool:
         words = set(split_words(section.title))
         # --column prefers a heading or the number of a column to a title.
         names_column = any(words <= set(split_words(heading)) for heading in section.headings)
         if not (names_column or section.title.isdecimal()):
             by_title.setdefault(section.title, []).append(section)
-    return {title: partial(read, own) for title, own in by_title.items() if len(own) < len(pooled)}
+    return {title: partial(read, part) for title, part in by_title.items() if len(part) < len(pool)}
 
 
 def _add_failures(
-    file: TextFile, table: TextTable, own: list[_Section], sections: list[_Section]
+    file: TextFile, table: TextTable, pool: list[_Section], sections: list[_Section]
 ) -> None:
-    """Let a table know the lists and the counts of failed runs in the other tables."""
-    own_titles = {section.title for section in own}
+    """Give the table of `pool` the lists and the counts of failed runs in the other tables."""
+    own_titles = {section.title for section in pool}
     timed_runs = {row.cell(0) for row in table.rows[1:]}
-    table_counts = Counter(title for title, _ in {(s.title, s.headings) for s in sections})
+    distinct_tables = {(section.title, section.headings) for section in sections}
+    tables_per_title = Counter(title for title, _ in distinct_tables)
     for section in sections:
         # A summary that shares its title with a table describes only that table.
-        is_about_another = section.title not in own_titles and table_counts[section.title] > 1
-        if section.headings != own[0].headings and not is_about_another:
-            rows = [_cells(file.lines[at]) for at in section.rows[2:]]
+        is_about_another = section.title not in own_titles and tables_per_title[section.title] > 1
+        if section.headings != pool[0].headings and not is_about_another:
+            body = section.rows[2:]  # The header row and the rule come first.
+            rows = [_cells(file.lines[at]) for at in body]
             table.fields += _failure_counts(section.headings, rows)
             table.strays += _failed_runs(section, rows, timed_runs)
 
@@ -197,17 +208,21 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
 
 
 def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
-    """Return the rows of a table that lists only numbered runs that have failed."""
-    has_failure_title = _FAILED_RUNS.fullmatch(section.title.lower())
-    describes_every_run = timed_runs <= {row[0] for row in rows if row}
-    if describes_every_run and not has_failure_title:
-        rows = [row for row in rows if timed_runs.isdisjoint(row[:1])]
-    are_runs = has_failure_title or section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #")
+    """Return the rows of a table that lists only failed runs. The first cell names the run."""
+    if _FAILED_RUNS.fullmatch(section.title.lower()):
+        is_labelled = True
+    elif section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #"):
+        is_labelled = section.headings[1:2] in (("error",), ("reason",))
+        # A table about all runs can still list the failed ones, which are those without a time.
+        if timed_runs <= {row[0] for row in rows}:
+            rows = [row for row in rows if row[0] not in timed_runs]
+    else:
+        return []
     have_failed = all(any(map(FAILURE.search, row[1:])) for row in rows)
-    is_labelled = has_failure_title or {"error", "reason"} & set(section.headings[1:2])
-    has_no_times = not any(map(_is_trial, rows))
-    are_failures = have_failed or (is_labelled and has_no_times)
-    return [" ".join(row) for row in rows] if are_runs and are_failures else []
+    has_times = any(map(_is_trial, rows))
+    if have_failed or (is_labelled and not has_times):
+        return [" ".join(row) for row in rows]
+    return []
 
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
@@ -229,15 +244,17 @@ def _is_header_row(lines: tuple[str, ...], at: int) -> bool:
 def _sections(lines: tuple[str, ...]) -> list[_Section]:
     preamble: list[int] = []
     sections = [_Section(text=preamble, outer={0: preamble})]
-    headings: tuple[str, ...] = ()
+    headings: tuple[str, ...] = ()  # The headings of the last table, even below another title.
     width = 0  # The number of cells in the last row.
     code = _code_lines(lines)
     for at, line in enumerate(lines):
         is_header_row = _is_header_row(lines, at)
         title = None if at in code else _TITLE.match(line)
         if title:
-            sections.append(_next_section(sections[-1], clean_cell(title[2]), level=len(title[1])))
+            level = len(title["signs"])
+            sections.append(_next_section(sections[-1], clean_cell(title["text"]), level))
         elif is_header_row and sections[-1].rows:
+            # A further table below the same title shares the text of the first.
             sections.append(replace(sections[-1], rows=[]))
         section = sections[-1]
         if is_header_row:
@@ -254,15 +271,19 @@ def _sections(lines: tuple[str, ...]) -> list[_Section]:
 
 
 def _code_lines(lines: tuple[str, ...]) -> set[int]:
-    """Return the lines of the code blocks, except those of a block that holds a report."""
+    """Return the lines of the code blocks, except those of a block that holds a table."""
     code: set[int] = set()
-    opening, start = "", 0
+    opening_marks = ""
+    start = 0
     for at, line in enumerate(lines):
         fence = _FENCE.fullmatch(line)
-        if fence and not opening:
-            opening, start = fence[1], at
-        elif fence and fence[1].startswith(opening) and not fence[2].strip():
-            opening = ""
+        if fence is None:
+            continue
+        if not opening_marks:
+            opening_marks = fence["marks"]
+            start = at
+        elif fence["marks"].startswith(opening_marks) and not fence["language"].strip():
+            opening_marks = ""
             if not any(_is_header_row(lines, inside) for inside in range(start, at)):
                 code.update(range(start, at))
     return code
@@ -348,7 +369,8 @@ def _lists_settings(file: TextFile, section: _Section) -> bool:
 
 
 def _lines_in(texts: Iterable[list[int]]) -> set[int]:
-    distinct = {text[0]: text for text in texts if text}  # Many sections may share one long text.
+    # Many sections may share one long text. Visit it only once, recognising it by its first line.
+    distinct = {text[0]: text for text in texts if text}
     return {at for text in distinct.values() for at in text}
 
 
@@ -358,7 +380,7 @@ def _keep_lines(file: TextFile, kept: set[int]) -> TextFile:
     return replace(file, lines=lines)
 
 
-def _table(
+def _parse_table(
     file: TextFile, sections: list[_Section], shared_text: set[int], spaces: bool
 ) -> TextTable:
     """Parse the rows of these sections, and keep their text as titles and notes."""
@@ -370,8 +392,10 @@ def _table(
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])
-        table.sections[at + 1] = sentence
+        table.sections[at + 1] = sentence  # A `TextTable` counts lines from 1.
         if at < first_row:
             table.titles.append(sentence)
-        table.left_out["title" if at < first_row else "note"].append(sentence)
+            table.left_out["title"].append(sentence)
+        else:
+            table.left_out["note"].append(sentence)
     return table

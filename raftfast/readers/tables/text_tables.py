@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import re
 import warnings
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -30,13 +31,21 @@ _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
 _EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
 _SETTING = re.compile(r"[^\W\d][^\d:=,;|\t]{0,60}[:=] *\d[^ ,;|\t]*(?: \w+)?[\s,;]*")
 """Matches a line such as "timeout: 1000". Above the times, it is not a failed election."""
-_CELL_LINES_MAX = _SETTINGS_MAX = 20
+_SETTINGS_MAX = 20
+_CELL_LINES_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
 """A translation table that converts full-width characters to ASCII and removes zero-width
 spaces."""
 _BOX = dict.fromkeys(range(0x2500, 0x256D), "-") | dict.fromkeys(map(ord, "│┃║"), "|")
 """A translation table for the box-drawing characters that terminals put around cells."""
 _LIST = re.compile(r"\[([^\[\]{}]*)\]")
+COUNTER = re.compile(
+    r"#|no\.?|nr\.?|n|i|id|idx|index|run|trial|test|iter(?:ation)?|attempt|round|step|seed|terms?"
+    r"|nodes?|servers?|leader|port|pid|epoch|timestamp|count|size"
+    r"|.*[ _](?:id|term|count|node|seed|index|size)",
+    re.IGNORECASE,
+)
+"""Matches the headings of numeric columns that contain counters or ids rather than times."""
 
 _Lines = list[tuple[int, list[str]]]
 """A list of (line index, cells) pairs."""
@@ -112,7 +121,9 @@ class TextTable:
 
     @property
     def width(self) -> int:
-        return Counter(len(row.cells) for row in self.rows).most_common(1)[0][0]
+        """The most common number of cells in a row."""
+        [(width, _)] = Counter(len(row.cells) for row in self.rows).most_common(1)
+        return width
 
     @property
     def captions(self) -> list[str]:
@@ -155,24 +166,25 @@ class TextTable:
     def _join_units(self) -> None:
         """Merge a row of units into the header row above it."""
         rows = self.rows
-        if len(rows) > 2 and rows[0].is_text and _lacks_units(rows[1].cells):
+        heading = rows[0]
+        if len(rows) > 2 and heading.is_text and _lacks_units(rows[1].cells):
             self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
-        if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
-            marks = [
-                cell for cell in rows[1].cells if not is_unit(cell) and any(map(str.isalnum, cell))
-            ]
-            if not marks and not is_unit(rows[1].cells[0]):
-                for i, cell in enumerate(rows.pop(1).cells[: len(rows[0].cells)]):
-                    rows[0].cells[i] += f" ({cell.strip('()[]')})" if is_unit(cell) else ""
+        if len(rows) > 2 and heading.is_text and _holds_units(rows[1].cells):
+            for i, cell in enumerate(rows.pop(1).cells[: len(heading.cells)]):
+                if is_unit(cell):
+                    heading.cells[i] += f" ({cell.strip('()[]')})"
 
     def _leave_out_notes(self) -> None:
+        """Remove the last rows if each is only one cell of text."""
         rows = self.rows
-        names = set(rows[0].cells)
+        headings = set(rows[0].cells)
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
-            if rows[-1].text in names or NEVER.fullmatch(rows[-1].text) or rows[-1].text[0] == "#":
+            text = rows[-1].text
+            if text in headings or NEVER.fullmatch(text) or text.startswith("#"):
                 break  # This is the end of a triangular matrix, a failed election or an error.
+            labels_above = [row.cells[0] for row in rows[-4:-1]]
             if rows[-1].cells[0] and any(
-                _is_like(rows[-1].text, row.cells[0]) for row in rows[-4:-1]
+                _differ_only_in_numbers(text, label) for label in labels_above
             ):
                 break  # This is a data row whose value is missing.
             self.left_out["note"].insert(0, rows.pop().text)
@@ -181,11 +193,11 @@ class TextTable:
         used = sorted({i for row in self.rows for i, cell in enumerate(row.cells) if cell})
         if len(used) < max(len(row.cells) for row in self.rows):
             for row in self.rows:
-                size = len(row.cells)
-                row.cells = [row.cells[i] for i in takewhile(size.__gt__, used)]
+                used_in_row = used[: bisect_left(used, len(row.cells))]
+                row.cells = [row.cells[i] for i in used_in_row]
 
 
-def _is_like(label: str, other: str) -> bool:
+def _differ_only_in_numbers(label: str, other: str) -> bool:
     return re.sub(r"\d+", "0", label) == re.sub(r"\d+", "0", other)
 
 
@@ -194,12 +206,23 @@ def _lacks_units(cells: Sequence[str]) -> bool:
     return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 
+def _holds_units(cells: Sequence[str]) -> bool:
+    """Return whether a row has units after its first cell, and otherwise only punctuation."""
+    if not any(map(is_unit, cells[1:])) or is_unit(cells[0]):
+        return False
+    return all(is_unit(cell) or not any(map(str.isalnum, cell)) for cell in cells)
+
+
 def _count_titles(rows: Sequence[Row]) -> int:
+    """Return the number of rows above the header row or the data of a multi-column table."""
     at = 0
+    # Of two rows of text, the upper is a title if it has one cell, or fewer cells than the lower.
     while at + 2 < len(rows) and rows[at].is_text and rows[at + 1].is_text:
-        if rows[at].filled >= rows[at + 1].filled > 1 or rows[at].filled > 1 >= rows[at + 1].filled:
+        filled = rows[at].filled
+        if filled > 1 and filled >= rows[at + 1].filled:
             break
         at += 1
+    # A single cell of text is a title even directly above the numbers.
     while at + 1 < len(rows) and rows[at].filled < 2 and rows[at].is_text:
         if not rows[at].cells[0] and not rows[at + 1].is_text:
             break  # This is a header row whose index column has no heading.
@@ -208,6 +231,7 @@ def _count_titles(rows: Sequence[Row]) -> int:
 
 
 def counts_up(cells: Sequence[str]) -> bool:
+    """Return whether the cells are two or more consecutive whole numbers."""
     if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
         return False
     return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
@@ -222,34 +246,43 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     if re.match(r"\s*<[!a-zA-Z?]", file.lines[0]):
         raise file.fail("is a web page; copy the table from a browser, or save it as CSV")
     table = TextTable(file, [])
-    lines: list[tuple[int, str]] = []
+    line_numbers: list[int] = []
+    texts: list[str] = []
     separators = _SEPARATORS
     is_markdown = any(map(is_markdown_line, file.lines))
     for number, line in enumerate(_normalised_lines(file), 1):
-        if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
-            separators = match[1] if match[1] not in '"\r\n' else separators
+        if not texts and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
+            if match[1] not in '"\r\n':
+                separators = match[1]
             continue
+        text = line
         if "#" in line and (start := _start_of_comment(line)) is not None:
+            text = line[:start]
             comment = line[start:].strip("# \t,;")
             table.left_out["comment"].append(comment)
-            table.comments += [] if lines else [comment]
+            if not texts:
+                table.comments.append(comment)
             if start == 0 and is_markdown:
                 table.sections[number] = comment
-            line = line[:start]  # noqa: PLW2901
-        if line.strip() and not is_markdown_line(line):
-            lines.append((number, line))
-    if not lines:
+        if text.strip() and not is_markdown_line(text):
+            line_numbers.append(number)
+            texts.append(text)
+    if not texts:
         raise file.fail("has comments but no numbers")
-    settings = list(takewhile(lambda line: _SETTING.fullmatch(line[1]), lines[:_SETTINGS_MAX]))
-    if not any(_SETTING.fullmatch(line) for _, line in lines[len(settings) :][:1] or lines):
-        table.titles += (line.strip(" ,;\t") for _, line in settings)
+
+    settings = list(takewhile(_SETTING.fullmatch, texts[:_SETTINGS_MAX]))
+    # If such lines go on, or nothing follows them, they are the table itself.
+    if len(settings) < len(texts) and not _SETTING.fullmatch(texts[len(settings)]):
+        table.titles += (text.strip(" ,;\t") for text in settings)
         table.left_out["title"] += table.titles
-        del lines[: len(settings)]
-    marks = _SEPARATORS + (" " if spaces else "")
-    texts = [line for _, line in lines]
-    file.check_cells(max(map("".join(texts).count, marks)))
-    cells = _split(file, texts, separators, spaces)
-    table.rows = [Row(lines[i][0], list(map(clean_cell, row))) for i, row in cells]
+        del line_numbers[: len(settings)]
+        del texts[: len(settings)]
+
+    all_text = "".join(texts)
+    possible_separators = _SEPARATORS + (" " if spaces else "")
+    file.check_cells(max(map(all_text.count, possible_separators)))
+    lines = _split(file, texts, separators, spaces)
+    table.rows = [Row(line_numbers[i], list(map(clean_cell, cells))) for i, cells in lines]
     _keep_missing_values(table.rows)
     return table.trim()
 
@@ -265,24 +298,35 @@ def _keep_missing_values(rows: Sequence[Row]) -> None:
 
     pandas writes such a cell as a pair of double quotes.
     """
-    numbers = [i for i, row in enumerate(rows) if len(row.cells) != 1 or not row.is_text]
-    if numbers and all(len(row.cells) == 1 for row in rows):
-        first = max((i for i in range(numbers[0]) if rows[i].filled), default=-1)
-        has_notes = any(row.filled and not NEVER.match(row.text) for row in rows[numbers[-1] + 1 :])
-        for row in rows[first + 1 : numbers[-1] if has_notes else None]:
-            row.cells[0] = row.cells[0] or "-"
+    if any(len(row.cells) != 1 for row in rows):
+        return
+    numeric = [i for i, row in enumerate(rows) if not row.is_text]
+    if not numeric:
+        return
+    first_number, last_number = numeric[0], numeric[-1]
+    # The values begin below the heading. If notes follow them, they end with the last number.
+    start = max((i + 1 for i in range(first_number) if rows[i].filled), default=0)
+    has_notes = any(row.filled and not NEVER.match(row.text) for row in rows[last_number + 1 :])
+    end = last_number if has_notes else len(rows)
+    for row in rows[start:end]:
+        row.cells[0] = row.cells[0] or "-"
 
 
 def _normalised_lines(file: TextFile) -> Sequence[str]:
     """Return the lines with box-drawing characters replaced, or one line per item of a list."""
     text = "\n".join(file.lines)
-    if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
+    has_only_lists = text.lstrip().startswith("[") and not re.search(
+        r"[^\s,\[\]]", _LIST.sub("", text)
+    )
+    if has_only_lists:
+        # Several lists are the rows of a matrix, whereas a single list is a column.
         rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)] or [""]
         lines = rows if len(rows) > 1 else re.split("[, ]+", rows[0])
         TextFile(file.name, file.origin, tuple(lines)).check_lines()
         return lines
     file.check_lines()
-    return text.translate(_BOX).split("\n") if any(map(text.__contains__, "│┃║")) else file.lines
+    has_boxes = any(bar in text for bar in "│┃║")
+    return text.translate(_BOX).split("\n") if has_boxes else file.lines
 
 
 def is_markdown_line(line: str) -> bool:
@@ -292,28 +336,34 @@ def is_markdown_line(line: str) -> bool:
 
 def _split(file: TextFile, texts: list[str], separators: str, spaces: bool) -> _Lines:
     """Split lines into cells, using the separator that gives the most lines of equal width."""
-    best = 0.0
-    chosen = ""
-    cells: _Lines = []
+    best_fraction = 0.0
+    best_separator = ""
+    best_lines: _Lines = []
     unquoted = "\n".join(texts)
     if '"' in unquoted:  # This only saves time.
         unquoted = _QUOTED.sub("", unquoted)
     for separator in separators:
         if separator in unquoted:
-            split = _cells(texts, separator)
-            if (fraction := _regular_fraction(split, separator)) > best:
-                best = fraction
-                chosen = separator
-                cells = split
+            lines = _split_at(texts, separator)
+            if (fraction := _regular_fraction(lines, separator)) > best_fraction:
+                best_fraction = fraction
+                best_separator = separator
+                best_lines = lines
+
+    # Try white space only if no separator fits, or if the commas may be decimal marks.
     may_have_words = re.search(r'[ \t"]', "".join(texts))
-    if may_have_words and (not chosen or (chosen == "," and _has_decimal_commas(texts))):
-        file.check_cells(sum(map(len, map(str.split, texts))) - len(texts))
-        words = [(i, _words(text)) for i, text in enumerate(texts)]
-        fraction = _regular_fraction(words, " ")
-        if fraction and fraction >= best and (spaces or _are_columns(texts, words)):
-            return words
+    if may_have_words and (
+        not best_separator or (best_separator == "," and _has_decimal_commas(texts))
+    ):
+        file.check_cells(sum(len(text.split()) - 1 for text in texts))
+        lines = [(i, _words(text)) for i, text in enumerate(texts)]
+        fraction = _regular_fraction(lines, " ")
+        if fraction and fraction >= best_fraction and (spaces or _are_columns(texts, lines)):
+            return lines
+    if best_separator:
+        return best_lines
     # Strip trailing separators, which a spreadsheet adds even to a single column.
-    return cells if chosen else [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
+    return [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
 
 
 def _words(text: str) -> list[str]:
@@ -327,33 +377,29 @@ def _words(text: str) -> list[str]:
     return words
 
 
-def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
+def _are_columns(texts: Sequence[str], lines: _Lines) -> bool:
     """Return whether spaces separate columns, rather than thousands as in "1 240"."""
-    rows = [row for _, row in words if any(map(is_number, row))]
-    wide = [row for row in rows if len(row) > 1]
-    if 2 * len(wide) <= len(rows) or len(texts) < 2:
+    numeric = [words for _, words in lines if any(map(is_number, words))]
+    spaced = [words for words in numeric if len(words) > 1]
+    if 2 * len(spaced) <= len(numeric) or len(texts) < 2:
         return False
-    if not all(is_number(clean_cell(" ".join(row))) for row in wide):
+    if not all(is_number(clean_cell(" ".join(words))) for words in spaced):
         return True
-    # A single heading, or a number below 1000, suggests that there is only one column.
-    above = [row for _, row in words[: len(words) - len(rows)]]
-    is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
-    if above and is_unit(above[-1][-1]) and not COUNTER.fullmatch(above[-1][0]):
-        is_single = True
-    is_counted = counts_up([row[0] for row in wide]) and len(wide) > 2
-    return is_counted or not is_single
+
+    # Each row could be one number, so look for other signs.
+    if len(spaced) > 2 and counts_up([words[0] for words in spaced]):
+        return True
+    if len(spaced) < len(numeric):
+        return False  # A number below 1000 has no space.
+    text_lines = lines[: len(lines) - len(numeric)]
+    if not text_lines:
+        return True
+    _, heading = text_lines[-1]
+    is_name_and_unit = is_unit(heading[-1]) and not COUNTER.fullmatch(heading[0])  # "failover ms"
+    return len(heading) == len(spaced[0]) and not is_name_and_unit
 
 
-COUNTER = re.compile(
-    r"#|no\.?|nr\.?|n|i|id|idx|index|run|trial|test|iter(?:ation)?|attempt|round|step|seed|terms?"
-    r"|nodes?|servers?|leader|port|pid|epoch|timestamp|count|size"
-    r"|.*[ _](?:id|term|count|node|seed|index|size)",
-    re.IGNORECASE,
-)
-"""Matches the headings of numeric columns that contain counters or ids rather than times."""
-
-
-def _cells(texts: list[str], separator: str) -> _Lines:
+def _split_at(texts: list[str], separator: str) -> _Lines:
     """Split lines into cells at a separator. A quoted cell can span several lines."""
     reader = csv.reader(texts, delimiter=separator, skipinitialspace=True)
     cells = []
@@ -384,7 +430,7 @@ def _regular_fraction(lines: _Lines, separator: str) -> float:
             break
         titles += 1
     body = cells[titles:] or cells
-    width, count = Counter(map(len, body)).most_common(1)[0]
+    [(width, count)] = Counter(map(len, body)).most_common(1)
     if separator == "|" and width == 1:  # A single column in Markdown.
         return count / len(cells)
     if separator == "," and len(cells[0]) == 1 and _is_one_column(body):

@@ -1,4 +1,9 @@
-"""Names a benchmark after its file, if the tool states no name, as in criterion's sample.json."""
+"""Names a benchmark after its file, if the tool states no name, as in criterion's sample.json.
+
+out/kill-1.json, out/kill-2.json, out/cut-1.json    two runs of "kill", and one of "cut"
+out/nodes-3.json, out/nodes-5.json                  "nodes-3" and "nodes-5"
+target/criterion/elect/1/new/sample.json            "elect/1"
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from msgspec.structs import replace
 from .election_times import ElectionTimes
 
 Files = dict[str, dict[str, ElectionTimes]]
-"""The benchmarks in each file or folder of one side."""
+"""The benchmarks of one side, by their file or folder and then by their name, which may be ""."""
 
 _NUMBER = re.compile(r"[-_. ]?(\d{1,18})")
 _SAMPLE = "sample.json"
@@ -28,15 +33,18 @@ def name_after_files(files: Files) -> Files:
         for path, benchmarks in files.items()
         if "" in benchmarks and benchmarks[""].method.tool
     }
-    names = [times.method.full_name for times in nameless.values()]
-    is_one_named_folder = len(names) == 1 and names[0]
-    if len(set(names)) == 1 and not is_one_named_folder:
-        names = _benchmark_names(list(nameless))
+    # A folder's benchmark already has a full name, which came from the files in the folder.
+    # Keep such names, unless they fail to tell several paths apart.
+    full_names = [times.method.full_name for times in nameless.values()]
+    are_alike = len(full_names) > 1 and len(set(full_names)) == 1
+    if are_alike or full_names == [""]:
+        full_names = _benchmark_names(list(nameless))
+    is_one_benchmark = len(set(full_names)) == 1
 
     named = dict(files)
-    for (path, times), full_name in zip(nameless.items(), names, strict=True):
+    for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
         method = replace(times.method, full_name=full_name, fallback_name="")
-        name = full_name if len(set(names)) > 1 else ""
+        name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}
         named[path] = {name: times._replace(method=method), **others}
     return named
@@ -49,11 +57,11 @@ def _benchmark_names(paths: Sequence[str]) -> list[str]:
     if are_samples and all("criterion" in parts[:-1] for parts in all_parts):
         # These are criterion's own folders, in which a number is a parameter and not a run.
         return [_criterion_name(parts) for parts in all_parts]
-    while len({parts[0] for parts in all_parts}) == 1 and min(map(len, all_parts)) > 1:
-        all_parts = [parts[1:] for parts in all_parts]
-    labels = ["/".join(parts) for parts in all_parts]
-    by_last_number = _strip_run_numbers(labels, -1)
-    by_first_number = _strip_run_numbers(labels, 0)
+    labels = ["/".join(parts) for parts in _without_common_folders(all_parts)]
+    # The run may be the last number, as in nodes3-run1, or the first, as in run1/nodes3.
+    # Take the reading that leaves fewer benchmarks.
+    by_last_number = _strip_run_numbers(labels, place=-1)
+    by_first_number = _strip_run_numbers(labels, place=0)
     return min(by_last_number, by_first_number, key=lambda names: len(set(names)))
 
 
@@ -65,6 +73,12 @@ def _parts(path: str) -> list[str]:
     if len(folders) > 1 and folders[-1] in ("new", "base"):
         folders.pop()
     return folders
+
+
+def _without_common_folders(all_parts: list[list[str]]) -> list[list[str]]:
+    while len({parts[0] for parts in all_parts}) == 1 and min(map(len, all_parts)) > 1:
+        all_parts = [parts[1:] for parts in all_parts]
+    return all_parts
 
 
 def _criterion_name(parts: Sequence[str]) -> str:
@@ -82,14 +96,9 @@ def _strip_run_numbers(labels: Sequence[str], place: int) -> list[str]:
             stem = (label[: match.start()] + label[match.end() :]).strip("-_. /")
             stems[label] = stem
             numbers[stem].add(int(match[1]))
+    # Numbers such as 1, 2, 3 count runs, whereas 3, 5, 7 exceed their count and are parameters.
+    run_numbers = [found for found in numbers.values() if max(found) <= len(found)]
+    last_run = max(map(max, run_numbers), default=0)
     # A benchmark that lacks one of the runs still has the numbers of the other benchmarks.
-    last_run = max(
-        (
-            max(stem_numbers)
-            for stem_numbers in numbers.values()
-            if max(stem_numbers) <= len(stem_numbers)
-        ),
-        default=0,
-    )
     run_stems = {label: stem for label, stem in stems.items() if max(numbers[stem]) <= last_run}
     return [run_stems.get(label, label) for label in labels]

@@ -187,7 +187,15 @@ def measure(
             words = _command(systems, variables or {}, vary or {}, servers, clusters)
             result = SuiteResult(variants, rules, words)
             return _run_suite(
-                SuiteRun(result, systems_by_name, clusters, trials, output, folder, progress)
+                SuiteRun(
+                    result=result,
+                    systems=systems_by_name,
+                    clusters=clusters,
+                    trials=trials,
+                    output=output,
+                    logs=folder,
+                    progress=progress,
+                )
             )
         session = Session(systems_by_name, variants, clusters)
         _run_fault(session, sizes, band, rules, output, folder, progress)

@@ -51,7 +51,15 @@ def unmeasured_variants(systems: Mapping[str, System], method: Method) -> Varian
     for name, system in systems.items():
         title = f"{system.name} {_version(system)}" if system.version else system.name
         probe_ms = system.probe_ms if system.probe else None
-        variants.append(Failovers(name, title.strip(), method, system.limit_s, probe_ms))
+        variants.append(
+            Failovers(
+                name=name,
+                system=title.strip(),
+                method=method,
+                limit_s=system.limit_s,
+                probe_ms=probe_ms,
+            )
+        )
     return (*variants,)
 
 
@@ -155,7 +163,13 @@ class Session:
         is_compared = len(self._systems) > 1
         method = self._variants[0].method
         name = f"variant{variant + 1}-cluster{index + 1}" if is_compared else f"cluster{index + 1}"
-        cluster = RealCluster(self._systems[variant], method, self._processes, name, logs)
+        cluster = RealCluster(
+            system=self._systems[variant],
+            method=method,
+            processes=self._processes,
+            name=name,
+            logs=logs,
+        )
         injector = Injector(cluster)
         rows = self._rows[variant][index]
         try:

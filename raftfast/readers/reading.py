@@ -92,12 +92,12 @@ def merge_readings(read: Sequence[Reading]) -> Reading:
     columns = dict.fromkeys(reading.column for reading in read if reading.column)
     units = dict.fromkeys(reading.unit for reading in read if reading.unit)
     return Reading(
-        f"{read[0].file} to {read[-1].file} ({counted(len(read), 'version')})",
-        used,
-        joined(list(columns), "or") if columns else None,
-        joined(list(units), "or") if units else None,
-        _merged_notes(read),
-        {noun: [*labels, *[""] * unlabelled[noun]] for noun, labels in left_out.items()},
+        file=f"{read[0].file} to {read[-1].file} ({counted(len(read), 'version')})",
+        used=used,
+        column=joined(list(columns), "or") if columns else None,
+        unit=joined(list(units), "or") if units else None,
+        notes=_merged_notes(read),
+        left_out={noun: [*labels, *[""] * unlabelled[noun]] for noun, labels in left_out.items()},
     )
 
 

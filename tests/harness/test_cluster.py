@@ -54,7 +54,7 @@ class Script:
         for said in self.instead.pop(name, usual):
             self.say(*said)
 
-    def start(self, number, *_):
+    def start(self, number, **_):
         self.servers[number] = SimpleNamespace(number=number, process=number, kill=object)
         is_first = number == 1 and not self.cluster.leader
         self.act(f"start {number}", (1, "leads", 0.4) if is_first else (number, "follows", 0.01))

@@ -83,7 +83,13 @@ class _LeaderSearch:
         self, start_s: float, end_s: float, members: Iterable[str], *, is_ongoing: bool
     ) -> Outage:
         brief_leaders = sum(start_s <= at_s <= end_s for at_s in self.brief_s)
-        return Outage(start_s, end_s, tuple(sorted(members)), is_ongoing, brief_leaders)
+        return Outage(
+            start_s=start_s,
+            end_s=end_s,
+            members=tuple(sorted(members)),
+            is_ongoing=is_ongoing,
+            brief_leaders=brief_leaders,
+        )
 
 
 def _searches(ordered: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:

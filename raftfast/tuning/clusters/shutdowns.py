@@ -101,7 +101,13 @@ def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime
             first = bisect_left(lives_s, event.at_s + GAP_S)
             if first < bisect_left(lives_s, following.at_s - GAP_S) or following in after_gap:
                 if error := _error(exits):
-                    yield Downtime(exits[0].at_s, event.at_s + _IMMEDIATE_S, member, error, False)
+                    yield Downtime(
+                        start_s=exits[0].at_s,
+                        end_s=event.at_s + _IMMEDIATE_S,
+                        member=member,
+                        error=error,
+                        is_timed=False,
+                    )
                 exits = []
         elif exits and not (following.error and following.at_s < event.at_s + _IMMEDIATE_S):
             yield _downtime(member, exits, event.at_s)
@@ -112,7 +118,9 @@ def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime
 
 def _downtime(member: str, exits: Sequence[ProcessEvent], end_s: float) -> Downtime:
     first = next((event for event in exits if event.is_timed), exits[0])
-    return Downtime(first.at_s, end_s, member, _error(exits), first.is_timed)
+    return Downtime(
+        start_s=first.at_s, end_s=end_s, member=member, error=_error(exits), is_timed=first.is_timed
+    )
 
 
 def _error(exits: Sequence[ProcessEvent]) -> str:
@@ -199,7 +207,15 @@ def overlapping_downtimes(
             is_timed = all(down.is_timed for down in group)
             known_end_s = end_s if is_timed and not is_ongoing else start_s
             members = tuple(sorted(down.member for down in group))
-            yield Shutdown(start_s, known_end_s, members, size, is_ongoing, is_timed, error)
+            yield Shutdown(
+                start_s=start_s,
+                end_s=known_end_s,
+                members=members,
+                size=size,
+                is_ongoing=is_ongoing,
+                is_timed=is_timed,
+                error=error,
+            )
 
 
 def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float, list[Downtime]]]:

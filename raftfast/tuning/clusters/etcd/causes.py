@@ -83,7 +83,16 @@ class EtcdCauses:
         # A log without info lines shows no terms, but each of its step-downs ended a term.
         for at_s, member in unmatched:
             if member not in self._history.members:
-                elections.append(Election(at_s, 0, member, "", "quorum", timeout_at(at_s)))
+                elections.append(
+                    Election(
+                        at_s=at_s,
+                        term=0,
+                        old_leader=member,
+                        new_leader="",
+                        cause="quorum",
+                        timeout_ms=timeout_at(at_s),
+                    )
+                )
         return tuple(elections)
 
     def vacancy(self) -> Cause | None:
@@ -102,7 +111,14 @@ class EtcdCauses:
     ) -> Election:
         old = change.old_leader
         end = change.end
-        election = Election(change.at_s, change.term, old, change.leader, "unknown", timeout_ms)
+        election = Election(
+            at_s=change.at_s,
+            term=change.term,
+            old_leader=old,
+            new_leader=change.leader,
+            cause="unknown",
+            timeout_ms=timeout_ms,
+        )
         cause: Cause
         if self._is_first(change):
             cause = "first"

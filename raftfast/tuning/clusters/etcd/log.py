@@ -490,7 +490,13 @@ class EtcdLog:
     ) -> None:
         """Add a pause unless it repeats the previous one. etcd logs a stall once for each peer."""
         exact = entry.time is None or entry.time.exact
-        pause = Pause(at_s, length_ms, self._writers.get(entry.writer), kind, exact)
+        pause = Pause(
+            end_s=at_s,
+            length_ms=length_ms,
+            leader=self._writers.get(entry.writer),
+            known_from=kind,
+            exact=exact,
+        )
         if self.pauses:
             last = self.pauses[-1]
             if (last.known_from, last.leader) == (kind, pause.leader) and last.overlaps(pause):
@@ -569,10 +575,17 @@ def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:
     if node := part[0]:
         term = int(part[5] or 0)
         if part[2]:
-            return RaftEvent("lost", at_s, node, term, part[2])
-        return RaftEvent("elected", at_s, node, term, part[1] or part[4], part[3])
+            return RaftEvent(kind="lost", at_s=at_s, member=node, term=term, leader=part[2])
+        return RaftEvent(
+            kind="elected",
+            at_s=at_s,
+            member=node,
+            term=term,
+            leader=part[1] or part[4],
+            old_leader=part[3],
+        )
     if node := part[6]:
-        return RaftEvent("led", at_s, node, int(part[7] or 0), node)
+        return RaftEvent(kind="led", at_s=at_s, member=node, term=int(part[7] or 0), leader=node)
     if node := part[8]:
         return RaftEvent("started", at_s, node, int(part[9] or 0))
     return RaftEvent("transfer", at_s, part[10] or "", int(part[11] or 0))

@@ -121,7 +121,15 @@ def infer_history(
     missing = max(0, members - len(current_ids))
     if not any(page.has_history for page in pages):
         late = round(failures / max(1, members - 1))
-        return MetricHistory(days, missing, leader, silent, (), elections, unmeasured=late)
+        return MetricHistory(
+            days=days,
+            missing=missing,
+            leader=leader,
+            silent=silent,
+            stalls=(),
+            elections=elections,
+            unmeasured=late,
+        )
     changed_s = None
     periods = [_Period(-math.inf, math.inf, election_ms)]
     if default_ms is not None and default_ms != election_ms:
@@ -139,7 +147,16 @@ def infer_history(
         dated += held
     stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
     fraction = periods[-1].part_of(watched).seconds / watched.seconds
-    return MetricHistory(days, missing, leader, silent, stalls, tuple(dated), changed_s, fraction)
+    return MetricHistory(
+        days=days,
+        missing=missing,
+        leader=leader,
+        silent=silent,
+        stalls=stalls,
+        elections=tuple(dated),
+        changed_s=changed_s,
+        share_since=fraction,
+    )
 
 
 def _current_leader(series: Members, reporting: Iterable[str]) -> str | None:
@@ -299,7 +316,16 @@ def _elections(series: Members, watched: Spans, election_ms: float) -> tuple[Ele
     for number, ((at_s, old), cause) in enumerate(zip(ends, causes, strict=True), 1):
         following = bisect_left(led, (at_s, ""))
         new = led[following][1] if following < len(led) else ""
-        elections.append(Election(at_s, number, old, new, cause, election_ms))
+        elections.append(
+            Election(
+                at_s=at_s,
+                term=number,
+                old_leader=old,
+                new_leader=new,
+                cause=cause,
+                timeout_ms=election_ms,
+            )
+        )
     # If the leaders are unknown, only a restart of every member is certain to include the leader.
     restarts = 0
     if not steps and len(series) >= MEMBERS_MIN:
@@ -308,7 +334,16 @@ def _elections(series: Members, watched: Spans, election_ms: float) -> tuple[Ele
     for number in range(len(elections) + 1, _counted_elections(series, watched) + 1):
         restarts -= 1
         cause = "restart" if restarts >= 0 else "unknown"
-        elections.append(Election(last_s, number, None, "", cause, election_ms))
+        elections.append(
+            Election(
+                at_s=last_s,
+                term=number,
+                old_leader=None,
+                new_leader="",
+                cause=cause,
+                timeout_ms=election_ms,
+            )
+        )
     return tuple(elections)
 
 

@@ -180,7 +180,15 @@ class TermHistory:
         index = bisect_left(wins, number, key=_term)
         again_s = wins[index].at_s if index < len(wins) else math.inf
         return Succession(
-            number, term.leader, term.at_s, old, before, events, end, since_s, again_s
+            term=number,
+            leader=term.leader,
+            at_s=term.at_s,
+            old_leader=old,
+            old_term=before,
+            events=events,
+            end=end,
+            since_s=since_s,
+            led_again_s=again_s,
         )
 
     def signs(self, timeout_ms: float) -> Iterator[Sign]:

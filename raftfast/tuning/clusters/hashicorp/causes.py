@@ -383,7 +383,14 @@ class HashicorpCauses:
         return replace(election, doubt="no log")
 
     def _unexplained(self, at_s: float, old_leader: str | None) -> Election:
-        return Election(at_s, 0, old_leader, "", "unknown", self._timeout_ms)
+        return Election(
+            at_s=at_s,
+            term=0,
+            old_leader=old_leader,
+            new_leader="",
+            cause="unknown",
+            timeout_ms=self._timeout_ms,
+        )
 
     def _explain_term_end(self, term: _Leadership) -> Election:
         """Return the leader change that ended a term, without its winner."""

@@ -121,19 +121,20 @@ def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
     by_writer = defaultdict(list)
     for event in log.events:
         by_writer[event.host, event.part].append(event._replace(host="", part=0))
-    span = min(log.times_s), max(log.times_s)
+    first_s, last_s = min(log.times_s), max(log.times_s)
     is_joined = any(part for _, part in by_writer)
     for (host, _), events in (by_writer or {("", 0): []}).items():
         if is_joined:
-            span = events[0].at_s, events[-1].at_s
+            first_s, last_s = events[0].at_s, events[-1].at_s
         for address, server_events in _split_by_address(events).items():
             name = address or host or os.path.basename(log.source)
             yield ServerHistory(
-                name,
-                server_events,
-                {event.address for event in server_events} - {""},
-                *span,
-                log.has_info,
+                name=name,
+                events=server_events,
+                addresses={event.address for event in server_events} - {""},
+                first_s=first_s,
+                last_s=last_s,
+                has_info=log.has_info,
             )
 
 

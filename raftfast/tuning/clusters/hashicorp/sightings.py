@@ -38,7 +38,15 @@ def further_changes(
     known = []
     for election in elections:
         at_s = election.at_s
-        known.append(SeenChange(at_s, at_s, at_s, election.old_leader, election.new_leader))
+        known.append(
+            SeenChange(
+                earliest_s=at_s,
+                latest_s=at_s,
+                at_s=at_s,
+                old_leader=election.old_leader,
+                new_leader=election.new_leader,
+            )
+        )
     further: list[SeenChange] = []
     for changes_of in (_changed_addresses, _announced_changes):
         for server in servers:
@@ -68,7 +76,13 @@ def _changed_addresses(server: ServerHistory) -> Iterator[SeenChange]:
     for old, new in pairwise(sightings):
         if old.peer != new.peer:
             at_s = new.at_s if new.kind == "follower" else None
-            yield SeenChange(old.at_s, new.at_s, at_s, old.peer, new.peer)
+            yield SeenChange(
+                earliest_s=old.at_s,
+                latest_s=new.at_s,
+                at_s=at_s,
+                old_leader=old.peer,
+                new_leader=new.peer,
+            )
 
 
 def _announced_changes(server: ServerHistory) -> Iterator[SeenChange]:
@@ -87,5 +101,11 @@ def _announced_changes(server: ServerHistory) -> Iterator[SeenChange]:
         elif event.kind == "announced":
             is_repeated = event.peer == previous.peer and event.at_s < previous.at_s + GAP_S
             if event.at_s >= counts_from_s and not is_repeated:
-                yield SeenChange(previous.at_s, event.at_s, None, None, event.peer)
+                yield SeenChange(
+                    earliest_s=previous.at_s,
+                    latest_s=event.at_s,
+                    at_s=None,
+                    old_leader=None,
+                    new_leader=event.peer,
+                )
             previous = event

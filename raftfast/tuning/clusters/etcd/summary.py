@@ -73,6 +73,8 @@ _PAGE_LAG_S = 120
 """A page may have been read this many seconds after its `taken_s`."""
 _EXIT_S = 10
 """Controllers that lose their leases within this many seconds count as one loss."""
+_LATE_INTERVALS = 2
+"""etcd reports a heartbeat as late if it follows the previous one by over this many intervals."""
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -81,7 +83,13 @@ class EtcdSummary:
     """Combines the logs, metrics and pings of one etcd cluster.
 
     `current_settings` is the `present` argument of `read_cluster`, `system` is the preset
-    of a program that embeds etcd, and `disk` holds the syncs that fio measured.
+    of a program that embeds etcd, and `disk` holds the syncs that fio measured. The constructor
+    fills in the member of each log and page that does not name it, as far as possible.
+
+    Attributes:
+        pages: The last page of each process. `all_pages` also has the earlier pages.
+        ids: The current voters or, if no log lists them, all members that were not removed.
+        lack: The error to report if stalls are needed, but the metrics lack a series for them.
     """
 
     def __init__(
@@ -98,36 +106,50 @@ class EtcdSummary:
         self.lack: str | None = None
         self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
         self.pings_ms = pings_ms
-        mentioned = {id_ for page in pages for id_ in page.ids}
-        for log in self.logs:
-            mentioned |= log.own_ids | log.other_ids | log.all_voters
-        logged_voters = (log.voters for log in self.logs if log.voters)
-        _, voters = max(logged_voters, default=(0.0, frozenset[str]()), key=lambda pair: pair[0])
-        self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
-        self.removed |= _disconnected_peers(self.logs) - voters
-        mentioned -= self.removed
-        self.settings = EtcdSettings(self.logs, self.removed, current_settings, system, self.notes)
-        self.pages = self._last_pages(pages, mentioned)
-        drop_unanswered_probes(pages)  # This needs the members that `_last_pages` has named.
         self.all_pages = pages
         self._has_history = any(page.has_history for page in pages)
+
+        voters = _latest_voters(self.logs)
+        self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
+        self.removed |= _disconnected_peers(self.logs) - voters
+        mentioned = _mentioned_members(self.logs, pages) - self.removed
+        self.settings = EtcdSettings(
+            logs=self.logs,
+            removed=self.removed,
+            current_settings=current_settings,
+            system=system,
+            notes=self.notes,
+        )
+        _name_page_owners(pages, mentioned)
+        drop_unanswered_probes(pages)  # This needs the owners of the pages.
+        self.pages = _last_pages(pages)
+
         self.ids = frozenset(voters - self.removed if voters else mentioned)
         self.is_size_known = bool(voters) or self._shows_all_members()
         known_ids = self.ids.union(*(log.unreachable for log in self.logs)) - self.removed
+        self._infer_writers(known_ids)
+        if not self.ids:
+            self._invent_writers()
+        self._known_size = max(len(known_ids), len(self.ids))
+        self._assumed_size = self._known_size
+        if not self.is_size_known:
+            self._assumed_size = max(self._known_size, MEMBERS_MIN)
+        self.covered = self._covered()
+
+    def _infer_writers(self, known_ids: frozenset[str]) -> None:
+        """Give `own_ids` to the logs that do not name their writer, where the others imply it."""
         for log in self.logs:
+            if log.own_ids:
+                continue
             # A leader logs late heartbeats to every member but itself, so if a log mentions all
             # members but one, the remaining member wrote it.
             rest = known_ids - log.other_ids - log.unreachable
-            if not log.own_ids and len(rest) == 1 and rest <= self.ids:
+            if len(rest) == 1 and rest <= self.ids:
                 log.own_ids |= rest
-            elif log.is_from_leader and not log.own_ids and self.ids == log.other_ids:
+            elif log.is_from_leader and self.ids == log.other_ids:
                 # The log contains only late heartbeats, and no other log names its writer.
                 log.own_ids.add(_UNNAMED)
                 self.ids |= log.own_ids
-        self._name_writers()
-        self._size = max(len(known_ids), len(self.ids))
-        self._voters = self._size if self.is_size_known else max(self._size, MEMBERS_MIN)
-        self.covered = self._covered()
 
     def _shows_all_members(self) -> bool:
         if any(log.is_alone for log in self.logs):
@@ -137,14 +159,12 @@ class EtcdSummary:
             page.leads and page.has_id and page.taken_s and page.version for page in self.pages
         )
 
-    def _name_writers(self) -> None:
-        """Make up member ids if no log line names a member.
+    def _invent_writers(self) -> None:
+        """Make up member ids, for logs in which no line names a member.
 
         Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
         different members.
         """
-        if self.ids:
-            return
         ends_s: dict[str, float] = {}
         for log in self.logs:
             start_s, end_s = log.span or (0.0, 0.0)
@@ -154,15 +174,6 @@ class EtcdSummary:
             log.own_ids = {name}
             ends_s[name] = end_s
         self.ids = frozenset(ends_s)
-
-    def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
-        """Return the last metrics page of each process, sorted by the start time of the process."""
-        last: dict[tuple[str | None, float | None], Page] = {}
-        for page in sorted(pages, key=lambda page: page.fsyncs.total):
-            if not page.member and len(rest := mentioned - page.ids) == 1:
-                (page.member,) = rest
-            last[page.member, page.started_s] = page
-        return sorted(last.values(), key=lambda page: page.started_s or 0.0)
 
     def _covered(self) -> dict[str, list[tuple[float, float]]]:
         """Return the periods that each member's logs cover, keyed by the member's id.
@@ -203,7 +214,12 @@ class EtcdSummary:
         ]
         events = self._process_events()
         causes = EtcdCauses(
-            timeline, self.logs, stalls, downtimes(events), self._voters, interval_ms
+            history=timeline,
+            logs=self.logs,
+            stalls=stalls,
+            downtimes=downtimes(events),
+            size=self._assumed_size,
+            heartbeat_ms=interval_ms,
         )
         timeouts, elections = self._elections(causes, interval_ms, current_ms)
         logged = Spans(chain(*self.covered.values()))
@@ -226,7 +242,7 @@ class EtcdSummary:
             fsyncs=fsyncs,
             fsyncs_per_s=fsyncs_per_s,
             stalls=stalls,
-            stall_threshold_ms=2 * interval_ms if self.logs else None,
+            stall_threshold_ms=_LATE_INTERVALS * interval_ms if self.logs else None,
             elections=elections,
             days=_days(logged.spans),
             leader_days=leader_days or None,
@@ -254,7 +270,7 @@ class EtcdSummary:
         return replace(data, notes=(*data.notes, *self._missing_file_notes(data)))
 
     def _version(self) -> str | None:
-        logged: str | None = self.settings.logged("version", "version")
+        logged: str | None = self.settings.logged("version", what="version")
         in_metrics = (page.version for page in self.pages if page.version)
         return logged or max(in_metrics, key=version_numbers, default=None)
 
@@ -283,7 +299,7 @@ class EtcdSummary:
             data,
             leader=history.leader or data.leader,
             stalls=history.stalls,
-            stall_threshold_ms=2 * interval_ms,
+            stall_threshold_ms=_LATE_INTERVALS * interval_ms,
             elections=history.elections,
             days=max(history.days, data.days or 0.0),
             leader_days=history.days,
@@ -304,7 +320,7 @@ class EtcdSummary:
             if not is_from_follower:
                 by_writer[frozenset(log.own_ids), log.host].append(log)
         for logs in by_writer.values():
-            for failure in _unreachable_peers(logs, self._voters):
+            for failure in _unreachable_peers(logs, self._assumed_size):
                 is_learner = self.is_size_known and failure.member not in self.ids
                 is_follower = not is_learner and failure.member not in {leader, *self.removed}
                 if is_follower and failure.end_s > end_s - COLLECTED_S:
@@ -318,16 +334,13 @@ class EtcdSummary:
 
     def _mixed_timeouts_ms(self, members: Sequence[Member]) -> dict[str, float]:
         """Return each member's election timeout if they differ and the user has given none."""
-        latest_ms = self.settings.latest("election_ms")
-        timeouts_ms = {
-            member.label: latest_ms[member.id][1] for member in members if member.id in latest_ms
-        }
-        if (
-            len(set(timeouts_ms.values())) <= 1
-            or "election-timeout" in self.settings.current_settings
-        ):
+        if "election-timeout" in self.settings.current_settings:
             return {}
-        return timeouts_ms
+        latest_ms = {id_: ms for id_, (_, ms) in self.settings.latest("election_ms").items()}
+        timeouts_ms = {
+            member.label: latest_ms[member.id] for member in members if member.id in latest_ms
+        }
+        return timeouts_ms if len(set(timeouts_ms.values())) > 1 else {}
 
     def _slowest_trips_ms(self) -> float:
         """Return the 99th percentile of the round trips on the slowest link."""
@@ -346,44 +359,56 @@ class EtcdSummary:
         timeout_ms: float,
     ) -> tuple[tuple[Outage, ...], tuple[Shutdown, ...]]:
         """Return the outages and shutdowns in the logs, and the others that only metrics show."""
-        size = self._size
-        voters = self._voters
-        covered = {
-            member: Spans(spans)
-            for member, spans in self.covered.items()
-            if member not in self.removed
-        }
+        logged_outages, logged_shutdowns = self._outages_in_logs(timeline, events, timeout_ms)
         pages = [page for page in self.all_pages if page.member not in self.removed]
-        signs = chain(timeline.signs(timeout_ms), self._signs())
-        logged = list(outages(signs, covered, size, timeout_ms))
-        stopped = shutdowns(events, voters, timeout_ms, logged)
-        series = series_by_member([page for page in pages if page.has_history])
-        downs = (
-            Downtime(*span, member) for member in series for span in down_periods(series[member])
+        metric_outages, metric_shutdowns = self._outages_in_metrics(pages, timeout_ms)
+        all_outages = distinct_outages(logged_outages, metric_outages)
+        around_logged = Spans(
+            (shutdown.start_s - GAP_S, shutdown.end_s + GAP_S) for shutdown in logged_shutdowns
         )
-        gaps = list(overlapping_downtimes(downs, voters, voters, timeout_ms))
-        from_logs = [*logged, *as_outages(stopped, timeout_ms)]
-        from_metrics = [*outages_in_history(pages, size, timeout_ms), *as_outages(gaps, timeout_ms)]
-        all_outages = distinct_outages(from_logs, from_metrics)
-        logged_shutdowns = Spans(
-            (shutdown.start_s - GAP_S, shutdown.end_s + GAP_S) for shutdown in stopped
-        )
-        stopped += tuple(
-            gap for gap in gaps if not logged_shutdowns.between(gap.start_s, gap.end_s).spans
-        )
+        all_shutdowns = list(logged_shutdowns)
+        for shutdown in metric_shutdowns:
+            if not around_logged.between(shutdown.start_s, shutdown.end_s).spans:
+                all_shutdowns.append(shutdown)
+
         # Leave out the time for which the first member of a new cluster waited for the others.
         first_s = min(
             (election.at_s for election in elections if election.cause == "first"),
             default=-math.inf,
         )
         all_outages = [outage for outage in all_outages if outage.start_s > first_s]
+        all_shutdowns = [each for each in all_shutdowns if each.end_s > first_s or each.is_ongoing]
         if not any(outage.is_ongoing for outage in all_outages):
             last_s = max((election.at_s for election in elections), default=0.0)
-            all_outages += outages_in_last_pages(pages, size, last_s)
-        later = [
-            shutdown for shutdown in stopped if shutdown.end_s > first_s or shutdown.is_ongoing
-        ]
-        return tuple(all_outages), tuple(later)
+            all_outages += outages_in_last_pages(pages, self._known_size, last_s)
+        return tuple(all_outages), tuple(all_shutdowns)
+
+    def _outages_in_logs(
+        self, timeline: TermHistory, events: Events, timeout_ms: float
+    ) -> tuple[list[Outage], Sequence[Shutdown]]:
+        covered = {
+            member: Spans(spans)
+            for member, spans in self.covered.items()
+            if member not in self.removed
+        }
+        signs = chain(timeline.signs(timeout_ms), self._signs())
+        leaderless = list(outages(signs, covered, self._known_size, timeout_ms))
+        stopped = shutdowns(events, self._assumed_size, timeout_ms, leaderless)
+        return [*leaderless, *as_outages(stopped, timeout_ms)], stopped
+
+    def _outages_in_metrics(
+        self, pages: list[Page], timeout_ms: float
+    ) -> tuple[list[Outage], Sequence[Shutdown]]:
+        series = series_by_member([page for page in pages if page.has_history])
+        downs = (
+            Downtime(*span, member) for member in series for span in down_periods(series[member])
+        )
+        size = self._assumed_size
+        stopped = list(
+            overlapping_downtimes(downs, observed=size, size=size, timeout_ms=timeout_ms)
+        )
+        leaderless = outages_in_history(pages, self._known_size, timeout_ms)
+        return [*leaderless, *as_outages(stopped, timeout_ms)], stopped
 
     def _signs(self) -> Iterator[Sign]:
         """Yield the signs of an outage that are not part of the term history."""
@@ -391,28 +416,23 @@ class EtcdSummary:
             yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
             if len(log.own_ids) != 1 or not log.span:
                 continue
-            # Filtering a log for "leader" removes the campaigns between these two lines.
-            events = [event for event in log.raft if event.leader or event.kind == "started"]
-            for lost, found in pairwise(() if log.campaigns_s else events):
-                is_search = lost.kind == "lost" and found.kind in ("elected", "led")
-                if is_search and lost.at_s >= log.span[0]:
-                    times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
-                    yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
+            (writer,) = log.own_ids
+            start_s, end_s = log.span
+            if not log.campaigns_s:
+                yield from _implied_campaigns(log, start_s)
             if not log.has_info:
-                failed = [probe for probe in log.failed_probes if probe[1] not in self.removed]
-                yield from probe_signs(min(log.own_ids), failed, self._size, log.span[1])
+                failed = [
+                    (at_s, peer) for at_s, peer in log.failed_probes if peer not in self.removed
+                ]
+                yield from probe_signs(writer, failed, self._known_size, end_s)
 
     def _process_events(self) -> Events:
         """Return the starts, exits and signs of life of each current member that has a log."""
         events: dict[str, list[ProcessEvent]] = {}
-        for log in (log for log in self.logs if log.own_ids):
-            process_events = log.process.events()
-            ids = {event.host: event.member for event in reversed(process_events) if event.member}
-            hosts = {event.host for event in process_events}
-            is_single = len(log.own_ids) == 1 and (ids or len(hosts) == 1)
-            for event in process_events:
-                member = event.member or ids.get(event.host, event.host)
-                events.setdefault(min(log.own_ids) if is_single else member, []).append(event)
+        for log in self.logs:
+            if log.own_ids:
+                for member, event in _events_with_members(log):
+                    events.setdefault(member, []).append(event)
         unnamed = [(log.source, log.process.events()) for log in self.logs if not log.own_ids]
         events = add_unnamed_files(events, self.covered, unnamed)
         for page in self.pages:
@@ -438,13 +458,17 @@ class EtcdSummary:
         timeouts = logged or [(first_s, current_ms)]
         elections = causes.elections(timeouts)
         default_ms = self.settings.assumed_election_ms(interval_ms)
-        if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
+        earliest_since_s, earliest_ms = timeouts[0]
+        is_logged_early = bool(logged) and earliest_since_s < first_s + _BEFORE_START_S
+        if is_logged_early or earliest_ms == default_ms:
             return timeouts, elections
         # No line shows the timeout at the start of the logs. Try the default, which the cluster
         # probably had before the timeout was changed.
         earlier = [(first_s, default_ms), *logged]
         by_default = causes.elections(earlier)
-        if not logged and needless(by_default)[0] <= needless(elections)[0]:
+        explained, _ = needless(elections)
+        explained_by_default, _ = needless(by_default)
+        if not logged and explained_by_default <= explained:
             return timeouts, elections
         self.notes.append(
             f"The logs do not show the election timeout at their beginning; {default_ms:g} ms is "
@@ -463,9 +487,13 @@ class EtcdSummary:
             self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed, default_ms
         )
         if history is None and self._has_history and not logged_days:
-            self._check_series()
+            self.lack = self._describe_missing_series()
         if history is None or history.days < COVERAGE_FACTOR * logged_days:
             return None
+        self._add_history_notes(history, default_ms)
+        return history
+
+    def _add_history_notes(self, history: MetricHistory, default_ms: float) -> None:
         if history.stalls:
             self.notes.append("Stall lengths are estimates; only logs show them exactly.")
         if history.changed_s is not None:
@@ -475,34 +503,40 @@ class EtcdSummary:
                 f"before that; {default_ms:g} ms is assumed."
             )
         if history.missing:
-            missing = f"The metrics of {history.missing} of {len(self.ids)} members are missing"
-            self.notes.append(f"{missing}, so their stalls as leader are unknown.")
+            self.notes.append(
+                f"The metrics of {history.missing} of {len(self.ids)} members are missing, so "
+                "their stalls as leader are unknown."
+            )
         if history.silent:
             names = {page.member: page.name for page in self.pages}
             silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
             self.notes.append(f"Bring back {silent} first: the metrics have stopped.")
-        return history
 
-    def _check_series(self) -> None:
-        """Set `lack` if the metrics are missing a series that is needed to count stalls."""
+    def _describe_missing_series(self) -> str | None:
         available = {name for page in self.all_pages for name in page.kept}
         available |= {MEMBER for page in self.all_pages if page.has_id}
-        if missing := [name for name in (MEMBER, LATE, STARTED) if name not in available]:
-            problem = f"the metrics lack {joined(missing)}, so stalls cannot be counted"
-            self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
+        missing = [name for name in (MEMBER, LATE, STARTED) if name not in available]
+        if not missing:
+            return None
+        return (
+            f"the metrics lack {joined(missing)}, so stalls cannot be counted; let Prometheus keep "
+            "these series, or give the members' logs"
+        )
 
     def _missing_file_notes(self, data: ClusterData) -> Iterator[str]:
         """Yield a note for each kind of file that is missing and would improve the result."""
         missing = self.ids - set(self.covered)
         if not data.leader_days:
             yield "Without a log of the leader, its stalls are unknown."
-            if counts := [page.kept[LEADERS][-1][1] for page in self.pages if LEADERS in page.kept]:
-                seen = counted(round(max(counts)), "new leader")
+            if latest := [page.kept[LEADERS][-1] for page in self.pages if LEADERS in page.kept]:
+                seen = counted(round(max(count for _, count in latest)), "new leader")
                 yield f"Since they started, members have seen up to {seen}."
         elif missing and data.stalls_from == "logs":
             unseen = 0 if self.is_size_known else max(0, MEMBERS_MIN - len(self.ids))
-            logs = f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members"
-            yield f"{logs} are missing or do not name their member."
+            yield (
+                f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members are missing "
+                "or do not name their member."
+            )
         if data.stalls_from == "metrics" and not any(
             HAS_LEADER in page.kept for page in self.all_pages
         ):
@@ -584,6 +618,61 @@ class EtcdSummary:
         return tuple(rows)
 
 
+def _latest_voters(logs: Iterable[EtcdLog]) -> frozenset[str]:
+    configurations = (log.voters for log in logs if log.voters)
+    _, voters = max(configurations, default=(0.0, frozenset[str]()), key=lambda pair: pair[0])
+    return voters
+
+
+def _mentioned_members(logs: Iterable[EtcdLog], pages: Iterable[Page]) -> set[str]:
+    mentioned = {id_ for page in pages for id_ in page.ids}
+    for log in logs:
+        mentioned |= log.own_ids | log.other_ids | log.all_voters
+    return mentioned
+
+
+def _name_page_owners(pages: Iterable[Page], members: set[str]) -> None:
+    """Assign each page without a member to the only member that is not among its peers, if any."""
+    for page in pages:
+        if not page.member and len(rest := members - page.ids) == 1:
+            (page.member,) = rest
+
+
+def _last_pages(pages: Iterable[Page]) -> list[Page]:
+    """Return the last metrics page of each process, sorted by the start time of the process."""
+    # A process's count of syncs only grows, so it puts the pages of that process in order.
+    in_order = sorted(pages, key=lambda page: page.fsyncs.total)
+    last = {(page.member, page.started_s): page for page in in_order}
+    return sorted(last.values(), key=lambda page: page.started_s or 0.0)
+
+
+def _implied_campaigns(log: EtcdLog, start_s: float) -> Iterator[Sign]:
+    """Yield signs for the time between losing a leader and finding one.
+
+    Filtering a log for "leader" keeps these two lines, but removes the campaigns between them.
+    """
+    events = [event for event in log.raft if event.leader or event.kind == "started"]
+    for lost, found in pairwise(events):
+        is_search = lost.kind == "lost" and found.kind in ("elected", "led")
+        if is_search and lost.at_s >= start_s:
+            # Signs that are less than `GAP_S` apart belong to the same outage.
+            times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
+            yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
+
+
+def _events_with_members(log: EtcdLog) -> Iterator[tuple[str, ProcessEvent]]:
+    """Yield each process event of a log with its member's id or, failing that, its host."""
+    events = log.process.events()
+    first_id_by_host = {event.host: event.member for event in reversed(events) if event.member}
+    hosts = {event.host for event in events}
+    has_one_writer = len(log.own_ids) == 1 and (first_id_by_host or len(hosts) == 1)
+    for event in events:
+        if has_one_writer:
+            yield min(log.own_ids), event
+        else:
+            yield event.member or first_id_by_host.get(event.host, event.host), event
+
+
 def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:
     """Return the peers whose connections were closed, and not opened again.
 
@@ -619,9 +708,13 @@ def _fraction_at_timeout(
     timeouts: Sequence[tuple[float, float]], min_timeout_ms: float, logged: Spans
 ) -> float:
     """Return the fraction of the logged time with a timeout of at least `min_timeout_ms`."""
-    starts = [-math.inf, *(at_s for at_s, _ in timeouts[1:])]
-    periods = zip(starts, [*starts[1:], math.inf], timeouts, strict=True)
-    seconds = sum(logged.between(a, b).seconds for a, b, (_, ms) in periods if ms >= min_timeout_ms)
+    changes_s = [at_s for at_s, _ in timeouts[1:]]
+    periods = pairwise([-math.inf, *changes_s, math.inf])
+    seconds = sum(
+        logged.between(start_s, end_s).seconds
+        for (start_s, end_s), (_, timeout_ms) in zip(periods, timeouts, strict=True)
+        if timeout_ms >= min_timeout_ms
+    )
     return seconds / logged.seconds if logged.seconds else 1.0
 
 

@@ -163,8 +163,10 @@ class HashicorpLog:
     hosts: set[str] = field(default_factory=set)
     """The hosts that wrote Raft lines, if the file names them."""
     _unsettled: list[tuple[Time, ServerEvent]] = field(default_factory=list)
+    """The events so far, with timestamps that may lack their year until `finish`."""
     _samples: list[Time] = field(default_factory=list)
     _error_line: bytes = b""
+    """The latest error line, which is kept because a step-down may follow it."""
 
     @property
     def failed_contacts(self) -> list[ServerEvent]:
@@ -179,10 +181,8 @@ class HashicorpLog:
         self.has_info = self.has_info or any(mark in block for mark in _INFO)
         self.has_pre_vote = self.has_pre_vote or bool(_PRE_VOTE.search(block))
         lines = block.strip().splitlines()
-        for edge_lines in (lines[:_EDGE_LINES], lines[:-_EDGE_LINES:-1]):
-            dated = (line for line in edge_lines if not _BUILD_DATE.search(line))
-            if time := next(filter(None, map(self._clock.read, dated)), None):
-                self._samples.append(time)
+        self._sample_first_time(lines[:_EDGE_LINES])
+        self._sample_first_time(lines[:-_EDGE_LINES:-1])  # These are the last lines, in reverse.
         for line in lines:
             if _MARKS.search(line) and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
@@ -194,8 +194,14 @@ class HashicorpLog:
         for at in sorted(self.process.relevant_offsets(block)):
             self.process.add(block, at)
 
+    def _sample_first_time(self, lines: Sequence[bytes]) -> None:
+        for line in lines:
+            if not _BUILD_DATE.search(line) and (time := self._clock.read(line)):
+                self._samples.append(time)
+                return
+
     def finish(self) -> None:
-        """Add the year to timestamps that lack it. Call this after the last block."""
+        """Complete `events`, `times_s` and `hosts`. Call this after the last block."""
         settled = self._clock.settled
         events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
         self._unsettled.clear()
@@ -208,9 +214,12 @@ class HashicorpLog:
         self.times_s += [event.at_s for event in events]
         if max(self.times_s, default=0.0) > _FIRST_RELEASE_S:
             self.times_s = [at_s for at_s in self.times_s if at_s > _FIRST_RELEASE_S]
-        jumps = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
-        parts = list(accumulate(jumps, initial=0))
-        if parts[-1] and not events[0].host:  # Exits cannot be assigned to these parts.
+
+        rewinds = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
+        parts = list(accumulate(rewinds, initial=0))
+        has_several_logs = parts[-1] > 0
+        if has_several_logs and not events[0].host:
+            # Only the part tells the writers apart. Exits have no part, so they are left out.
             events = [event._replace(part=part) for event, part in zip(events, parts, strict=True)]
         elif self.process:
             exits = (event for event in self.process.events() if event.kind == "exit")
@@ -230,6 +239,7 @@ class HashicorpLog:
             self._error_line = b""  # Becoming a follower at startup is not a step-down.
         elif kind == "follower" or (kind == "leaving" and _UNFIT.search(self._error_line)):
             self._add_error(time)
+            self._error_line = b""
         if kind in _PEERS:
             peer = _field(_PEERS[kind], line)
         event = ServerEvent(
@@ -246,19 +256,15 @@ class HashicorpLog:
 
     def _add_late_error(self) -> None:
         """Add an error that Vault logged only after its new leader had already handed over."""
-        if not (self._unsettled and _UNFIT.search(self._error_line)):
+        if not _UNFIT.search(self._error_line):
             return
-        time, latest = self._unsettled[-1]
-        previous = [event.kind for _, event in self._unsettled[-2:-1]]
-        if latest.kind == "follower" and previous == ["leader"]:
-            line = self._error_line
-            self._add_error(time)
-            self._error_line = line
+        if [event.kind for _, event in self._unsettled[-2:]] == ["leader", "follower"]:
+            step_down, _ = self._unsettled[-1]
+            self._add_error(step_down)
 
     def _add_error(self, step_down: Time) -> None:
-        """Add the error, if any, that the server logged just before it gave up its role."""
+        """Add the latest error, if the server logged it at about the time it gave up its role."""
         line = self._error_line
-        self._error_line = b""
         time = self._clock.read(line)
         level = _ERROR.search(line)
         if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
@@ -277,7 +283,7 @@ class HashicorpLog:
         has_campaigned = False
         for at_s, kind, *_ in self.events:
             # A candidate also becomes a follower to vote for a competitor, which may also fail.
-            follows = kind == "follower" and not (has_campaigned and campaigning.has(at_s))
+            follows_leader = kind == "follower" and not (has_campaigned and campaigning.has(at_s))
             if kind == "campaign":
                 has_campaigned = True
                 yield Sign(at_s, self.source, "lacks")
@@ -285,7 +291,7 @@ class HashicorpLog:
                 yield Sign(at_s, self.source, "start")
             elif kind == "leader" and at_s in brief_s:
                 yield Sign(at_s, self.source, "brief")
-            elif kind == "leader" or follows:
+            elif kind == "leader" or follows_leader:
                 has_campaigned = False
                 yield Sign(at_s, self.source, "found")
             elif kind == "follower":
@@ -295,18 +301,19 @@ class HashicorpLog:
         """Return the stalls of known length, and the times at which the member stepped down."""
         by_writer: dict[tuple[str, int], list[Stall]] = {}
         warned_s: dict[str, float] = {}
-        final = _final_contacts(self.events, lease_ms)
+        before_step_down = _final_contacts(self.events, lease_ms)
         for check in _lease_checks(self.failed_contacts):
             # Use only the first line about each follower. A follower that is down is logged at
             # every check, and its later lines do not show how late the check ran.
-            first = [
+            first_warnings = [
                 event
                 for event in check
                 if event.at_s - warned_s.get(event.peer, -math.inf) > event.silent_ms / 1000
             ]
             warned_s |= {event.peer: event.at_s for event in check}
-            length_ms = min((event.silent_ms for event in first), default=0.0)
-            if length_ms > LATE_FACTOR * lease_ms and final.intersection(first):
+            length_ms = min((event.silent_ms for event in first_warnings), default=0.0)
+            is_late = length_ms > LATE_FACTOR * lease_ms
+            if is_late and not before_step_down.isdisjoint(first_warnings):
                 earlier = by_writer.setdefault((check[0].host, check[0].part), [])
                 end_s = check[0].at_s
                 start_s = end_s - length_ms / 1000
@@ -319,6 +326,7 @@ class HashicorpLog:
 
 
 def _field(pattern: re.Pattern[bytes], line: bytes) -> str:
+    """Return the group of whichever alternative matches. Each alternative has one group."""
     match = pattern.search(line)
     return match[match.lastindex or 1].decode(errors="replace") if match else ""
 
@@ -339,7 +347,7 @@ def _contact(line: bytes) -> tuple[str, float]:
     if match := _CONTACT.search(line):
         peer, text = (part.decode(errors="replace") for part in match.groups() if part)
         return peer, compound_ms(text) or 0.0
-    try:
+    try:  # In a JSON line, the duration is a text with a unit, or a number of ns.
         fields = json.loads(line[line.index(b"{") :])
         time = fields["time"]
         silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS

@@ -45,6 +45,8 @@ _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 triples its timeouts at first."""
 _MULTIPLIER_MS = 1000.0
 """The election timeout with a multiplier of 1, which is the lowest."""
+_SAME_STEP_DOWN_S = 1
+"""A step-down belongs to a stall if it is within this many seconds of the stall's end."""
 
 
 class _Timers(NamedTuple):
@@ -73,34 +75,38 @@ def summarise(
     timers, notes = _infer_timers(logs, preset, election_ms)
     logged_ms = timers.logged_ms
     stalls, unmeasured = _stalls(logs, timers.lease_ms)
-    nodes = _fewest_nodes(logs)
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
-    events = add_unnamed_files({}, {}, files)
-    size = max(nodes, len(events), *(log.voters for log in logs))
+    events = add_unnamed_files(identified={}, covered={}, files=files)
     servers = server_histories(logs)
-    has_led = any(server.last_led_s > -math.inf for server in servers)
-    hosts = {host for log in logs for host in log.hosts}
-    shows_leader = has_led or max(len(hosts), count_simultaneous(servers)) >= size
-    if shows_leader and len(servers) < size:
+
+    # The simulated cluster has the smallest size that fits the leaders' lines. The files, or the
+    # voters that a server lists when it starts, can show that the real cluster is larger.
+    fewest_nodes = _fewest_nodes(logs)
+    size = max(fewest_nodes, len(events), *(log.voters for log in logs))
+    lacks_servers = len(servers) < size
+    shows_leader = _includes_leader(logs, servers, size)
+    if shows_leader and lacks_servers:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
-    causes = HashicorpCauses(servers, stalls, size, logged_ms, timers.lease_ms)
+
+    causes = HashicorpCauses(
+        servers=servers, stalls=stalls, size=size, timeout_ms=logged_ms, lease_ms=timers.lease_ms
+    )
     elections, undated_changes = causes.elections()
-    logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
+    logged_outages = list(_outages(logs, causes.brief_wins_s(), fewest_nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
-    members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
     all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
     has_info = any(log.has_info for log in logs)
     has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
-        members=members,
+        members=tuple(Member(f"server {i + 1}", None, None) for i in range(fewest_nodes)),
         leader=None,
         version=None,
         preset=preset,
         heartbeat_ms=None,
         election_ms=timers.known_ms,
-        rtt_ms=_equal_round_trips(nodes, rtt_ms),
+        rtt_ms=_equal_round_trips(fewest_nodes, rtt_ms),
         fsyncs=disk,
         fsyncs_per_s=None,
         stalls=tuple(stalls),
@@ -119,11 +125,21 @@ def summarise(
         leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
         pre_vote=has_pre_vote or None,
         vacancy=causes.vacancy(),
-        lacks_winners=len(servers) < size,
+        lacks_winners=lacks_servers,
         is_timeout_bound=timers.is_bound,
         unreachable=_unreachable(servers, size),
         undated_changes=undated_changes,
     )
+
+
+def _includes_leader(
+    logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory], size: int
+) -> bool:
+    """Return whether a server's log shows it leading, or the logs are from all `size` servers."""
+    if any(server.last_led_s > -math.inf for server in servers):
+        return True
+    hosts = {host for log in logs for host in log.hosts}
+    return max(len(hosts), count_simultaneous(servers)) >= size
 
 
 def _infer_timers(
@@ -143,7 +159,14 @@ def _infer_timers(
         # Only a punctual lease check shows the lease. A late check also fits any shorter lease.
         is_late = min(silences_ms) > LATE_FACTOR * lease_ms
         is_bound = is_late and logged_ms > _MULTIPLIER_MS
-    return _Timers(known_ms, known_ms or default_ms, logged_ms, lease_ms, is_bound), notes
+    timers = _Timers(
+        known_ms=known_ms,
+        current_ms=known_ms or default_ms,
+        logged_ms=logged_ms,
+        lease_ms=lease_ms,
+        is_bound=is_bound,
+    )
+    return timers, notes
 
 
 def _stalls(logs: Sequence[HashicorpLog], lease_ms: float) -> tuple[list[Stall], int]:
@@ -154,7 +177,7 @@ def _stalls(logs: Sequence[HashicorpLog], lease_ms: float) -> tuple[list[Stall],
         stalls, times_s = log.step_downs(lease_ms)
         by_end |= {stall.end_s: stall for stall in stalls}
         step_downs_s.update(times_s)
-    measured = Spans((end_s - 1, end_s + 1) for end_s in by_end)
+    measured = Spans((end_s - _SAME_STEP_DOWN_S, end_s + _SAME_STEP_DOWN_S) for end_s in by_end)
     unmeasured = sum(not measured.has(at_s) for at_s in step_downs_s)
     return [by_end[end_s] for end_s in sorted(by_end)], unmeasured
 
@@ -187,11 +210,11 @@ def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
     elected = sorted(
         (event.at_s, name) for name in events for event in events[name] if event.kind == "found"
     )
-    leaders = {number: name for number, (_, name) in enumerate(elected, 1)}
+    surviving_leaders = {index: name for index, (_, name) in enumerate(elected)}
     for crash in crashes(events):
-        number = bisect_right(elected, (crash.start_s, crash.member))
-        if leaders.get(number) == crash.member:
-            del leaders[number]
+        latest_election = bisect_right(elected, (crash.start_s, crash.member)) - 1
+        if surviving_leaders.get(latest_election) == crash.member:
+            del surviving_leaders[latest_election]
             yield LoggedFailure(crash.start_s, crash.member, crash.error)
 
 
@@ -210,7 +233,7 @@ def _outages(
     # Without info lines, only a pause in the campaigns shows that a leader was found.
     gap_s = GAP_S if all(log.has_info for log in logs) else patience_s
     for outage in outages(signs, covered, nodes, timeout_ms, gap_s):
-        yield replace(outage, members=(*map(os.path.basename, outage.members),))
+        yield replace(outage, members=tuple(map(os.path.basename, outage.members)))
 
 
 def _logged_timeout_ms(

@@ -163,3 +163,12 @@ def test_the_lease_equals_the_timeout_if_nothing_meets_the_limit(stall_ms):
 def test_a_lease_is_not_blamed_if_a_longer_one_would_not_help(keys, stall_ms, reason):
     advice = raftfast.tune("hashicorp-raft", stalls_per_day=1, stall_ms=stall_ms, **keys)
     assert advice.reason == reason
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+def test_a_lease_that_is_a_multiple_of_the_timeout_is_not_read_as_0_ms():
+    keys = {"stalls_per_day": 10, "stall_ms": (200, 14_000), "check_quorum_ms": 0}
+    assert raftfast.tune("hashicorp-raft", **keys).reason == "longer"
+    advice = raftfast.tune("hashicorp-raft", **keys, check_quorum_factor=0.5)
+    assert "The leader's lease of 500 ms is too short." in " ".join(str(advice).split())

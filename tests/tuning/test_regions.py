@@ -115,3 +115,14 @@ def test_a_peer_that_has_never_answered_has_no_round_trip(tmp_path):
 def test_the_lowest_bucket_of_a_fast_link_holds_round_trips(tmp_path, connecting_ms, stalled_ms):
     probes_ms = dict.fromkeys(DIRECTIONS, [0.08, connecting_ms] * 500 + stalled_ms)
     assert all(0.05 <= link_ms <= 0.1 for link_ms in links_ms(tmp_path, probes_ms))
+
+
+def test_a_slow_link_can_have_zeros_at_both_ends(tmp_path):
+    probes_ms = dict.fromkeys(DIRECTIONS, [0] * 48 + [160, 320] * 50)
+    assert links_ms(tmp_path, probes_ms) == pytest.approx([160] * 3)
+
+
+def test_a_few_slow_probes_of_one_end_do_not_turn_stalls_into_round_trips(tmp_path):
+    probes_ms = dict.fromkeys(DIRECTIONS, [0.08] * 17_280 + [150] * 6)
+    probes_ms["c3", "a1"] = probes_ms["c3", "b2"] = [1.2] * 20
+    assert max(links_ms(tmp_path, probes_ms)) <= 0.1

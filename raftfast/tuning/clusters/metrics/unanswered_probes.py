@@ -13,17 +13,37 @@ from .etcd_metrics import Page
 
 _SLOW_LINK_MS = 1.0
 """A link that one end measures as this slow has no real round trips in the lowest bucket."""
+_SLOW_MEDIAN_MS = 10.0
+"""The same limit for the median. It is higher, because the median can be a probe that opens a
+connection with TLS."""
+_SAME_LINK_FACTOR = 4.0
+"""The two ends of a link agree within this factor, although each bucket spans a factor of two."""
 
 
 def drop_unanswered_probes(pages: Sequence[Page]) -> None:
     """Empty the lowest bucket of each link whose other end shows that it is slow."""
-    slow_directions = set()
+    slow_ms: dict[tuple[str | None, str | None], float] = {}
     for page in pages:
         for peer in page.round_trips:
-            if (page.round_trip_ms(peer, pings_ms=()) or 0.0) >= _SLOW_LINK_MS:
-                slow_directions.add((page.member, peer))
+            if round_trip_ms := _slow_round_trip_ms(page, peer):
+                slow_ms[page.member, peer] = round_trip_ms
 
     for page in pages:
         for peer, probes in page.round_trips.items():
-            if (peer, page.member) in slow_directions:
-                page.round_trips[peer] = probes.without_zeros()
+            other_end_ms = slow_ms.get((peer, page.member))
+            if other_end_ms is None:
+                continue
+            answered = probes.without_zeros()
+            # If only much slower probes remain, they were stalls, and the link is fast after all.
+            if (answered.median_ms() or 0.0) <= _SAME_LINK_FACTOR * other_end_ms:
+                page.round_trips[peer] = answered
+
+
+def _slow_round_trip_ms(page: Page, peer: str) -> float | None:
+    """Return the round trip to a peer, if this end shows that the link is slow."""
+    round_trip_ms = page.round_trip_ms(peer, pings_ms=()) or 0.0
+    if round_trip_ms >= _SLOW_LINK_MS:
+        return round_trip_ms
+    # This end can have zeros too, if the network was closed when both members started.
+    median_ms = page.round_trips[peer].median_ms() or 0.0
+    return median_ms if median_ms >= _SLOW_MEDIAN_MS else None

@@ -15,6 +15,7 @@ from raftfast.tuning.choices import Choices
 from tests.support.examples import examples
 
 SYSTEMS = [name for name in preset.names() if settings.declared(name)]
+HALF_LEASE = {"HeartbeatTimeout": 9100, "ElectionTimeout": 9100, "LeaderLeaseTimeout": 4550}
 SLOW_LEASE = {"HeartbeatTimeout": 5000, "ElectionTimeout": 5000}
 
 
@@ -172,3 +173,24 @@ def test_a_lease_that_is_a_multiple_of_the_timeout_is_not_read_as_0_ms():
     assert raftfast.tune("hashicorp-raft", **keys).reason == "longer"
     advice = raftfast.tune("hashicorp-raft", **keys, check_quorum_factor=0.5)
     assert "The leader's lease of 500 ms is too short." in " ".join(str(advice).split())
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize(
+    ("keys", "longest_ms", "reason"),
+    [
+        ({"latency_ms": 75}, 1000, "leader lease"),
+        ({"latency_ms": 75}, 3000, "leader lease"),
+        ({"latency_ms": 75}, 5500, "leader lease"),
+        (HALF_LEASE, 4500, "shorter"),
+        (HALF_LEASE, 2000, "shorter"),
+    ],
+)
+def test_a_lease_is_also_tried_if_the_timeout_must_or_may_change(keys, longest_ms, reason):
+    advice = raftfast.tune("hashicorp-raft", stalls_per_day=10, stall_ms=(200, longest_ms), **keys)
+    advised = Scenario.of("hashicorp-raft", **keys).replace(**advice.best.settings)
+    assert (advice.reason, advice.reached) == (reason, True)
+    assert advised.protocol.check_quorum_ms == advice.best.timeout_ms <= longest_ms + 500
+    assert "LeaderLeaseTimeout" in advice.to_dict()["finding"]
+    assert refusals(advised) == []

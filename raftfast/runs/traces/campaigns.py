@@ -224,7 +224,13 @@ class _CampaignReader:
         if event.role in ("candidate", "pre-candidate"):
             is_pre = event.role == "pre-candidate"
             term = event.term + 1 if is_pre else event.term
-            server.campaign = Campaign(event.server, term, event.at_ms, is_pre, [event.server])
+            server.campaign = Campaign(
+                server=event.server,
+                term=term,
+                at_ms=event.at_ms,
+                is_pre=is_pre,
+                votes=[event.server],
+            )
             self.campaigns.append(server.campaign)
 
     def _end(self, server: _TracedServer, end: str, at_ms: float) -> None:

@@ -116,15 +116,15 @@ def timeline(transcript: Transcript) -> Timeline:
         leader, _ = transcript.final_leader
     has_rules = any(event.action for event in transcript.events)
     return Timeline(
-        finding(shown, leader, failed_ms, to_ms, has_rules),
-        transcript.scenario.cluster.nodes,
-        from_ms,
-        to_ms,
-        list(_roles(transcript)),
-        list(_fault_periods(transcript.events)),
-        list(_timers(transcript)),
-        list(_messages(transcript)),
-        sorted(captions, key=lambda caption: caption.at_ms),
+        finding=finding(shown, leader, failed_ms, to_ms, has_rules),
+        servers=transcript.scenario.cluster.nodes,
+        from_ms=from_ms,
+        to_ms=to_ms,
+        roles=list(_roles(transcript)),
+        troubles=list(_fault_periods(transcript.events)),
+        timers=list(_timers(transcript)),
+        messages=list(_messages(transcript)),
+        captions=sorted(captions, key=lambda caption: caption.at_ms),
     )
 
 
@@ -277,12 +277,26 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
         kind = kind.replace("response", "granted" if event.granted else "refused")
         if event.arrives_ms is None:
             if (event.server, event.peer, event.at_ms) not in arrivals:
-                yield Arrow(event.server, event.peer, kind, "lost", event.at_ms, event.at_ms)
+                yield Arrow(
+                    sender=event.server,
+                    receiver=event.peer,
+                    kind=kind,
+                    fate="lost",
+                    from_ms=event.at_ms,
+                    to_ms=event.at_ms,
+                )
         else:
             response = responses[event.server].get(event.peer) if "request" in kind else None
             is_ignored = response is not None and response.state == "ignored"
             fate = "ignored" if is_ignored else "arrived"
-            yield Arrow(event.server, event.peer, kind, fate, event.at_ms, event.arrives_ms)
+            yield Arrow(
+                sender=event.server,
+                receiver=event.peer,
+                kind=kind,
+                fate=fate,
+                from_ms=event.at_ms,
+                to_ms=event.arrives_ms,
+            )
 
 
 _ROLES = {"lead": "leader", "crash": "down", "restart": "follower"}

@@ -8,6 +8,7 @@ import warnings
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from raftfast._util.arguments import naming_arguments
 from raftfast._util.error_messages import listed
@@ -18,7 +19,7 @@ from raftfast._util.wording import joined, plural
 from raftfast.checks import thresholds
 from raftfast.checks.baselines import git
 from raftfast.checks.baselines.baseline import ReadTimes
-from raftfast.checks.checklist import DEFAULT_FILE, Checklist
+from raftfast.checks.checklist import DEFAULT_BASELINE, DEFAULT_FILE, Checklist
 from raftfast.comparisons.elections import Elections
 from raftfast.comparisons.measurements.benchmark_origins import origin_notes
 from raftfast.comparisons.measurements.benchmark_runs import NEW, REMOVED, is_benchmark, noise_notes
@@ -31,6 +32,9 @@ from .result import History, Trend, Version
 from .stored_runs import in_numeric_order, stored_runs
 from .tracked_metrics import measured_runs, trends
 from .versions import of_file, versions_in_git
+
+_BASELINE_KEYS = (b"format", b"raftfast", b"scenarios")
+_SEARCHED_BYTES = 2**24
 
 
 @naming_arguments()
@@ -70,12 +74,8 @@ def history(
         >>> [step.version for step in history("0.json", "1.json", "2.json").trends[0].steps]
         [2]
     """
-    names = [os.fspath(path) for path in paths] or ["baseline.json"]
-    for name in map(single_metric, metrics):
-        if not thresholds.is_metric(name):
-            raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
-        if name == thresholds.NEEDLESS:
-            raise InputError(f"{name}: a baseline does not store this rate", key="--metrics")
+    names = [os.fspath(path) for path in paths] or [DEFAULT_BASELINE]
+    _check_metrics(metrics)
     unit_ms = unit_length_ms(unit)
 
     def read_times(path: str) -> dict[str, Elections]:
@@ -84,10 +84,12 @@ def history(
 
     files, notes = _read(names, read_times)
     options = {"--column": column, "--unit": unit, "--per": per, "--failed-if": failed_if or None}
-    are_baselines = all(file.whole for file in files)
+    are_baselines = all(_is_from_baseline(file) for file in files)
     for option, value in options.items():
         if value is not None and are_baselines:
             raise InputError("needs files of measured times", key=option)
+
+    # A test that has moved to another file keeps one trend, under its latest name.
     renamed = with_latest_paths([file.measured for file in files])
     files = [replace(file, measured=times) for file, times in zip(files, renamed, strict=True)]
     files = mark_reruns(files, metrics)
@@ -97,10 +99,23 @@ def history(
     if not all_trends:
         raise InputError("no version has values for these metrics; choose others with --metrics")
     notes += _caveats(versions, all_trends)
-    if len(versions) < len(files):
+    if len(versions) < len(files):  # Reruns were merged, but the result has an entry per file.
         all_trends = [expand_to_files(trend, files) for trend in all_trends]
         all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
     return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
+
+
+def _check_metrics(metrics: Sequence[str]) -> None:
+    for name in map(single_metric, metrics):
+        if not thresholds.is_metric(name):
+            raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
+        if name == thresholds.NEEDLESS:
+            raise InputError(f"{name}: a baseline does not store this rate", key="--metrics")
+
+
+def _is_from_baseline(version: Version) -> bool:
+    """Return False for a file of measured times, which has no whole baseline to load."""
+    return version.whole is not None
 
 
 def _read(names: Sequence[str], read_times: ReadTimes) -> tuple[list[Version], list[str]]:
@@ -131,14 +146,15 @@ def _checklist(checks: FilePath | None, first_name: str, latest: Version) -> Che
     path = next(filter(os.path.isfile, candidates), None)
     if path is None:
         return None
-    if latest.whole:
+    if _is_from_baseline(latest):
         return Checklist.load(path, is_measured=True)
     if not is_benchmark(latest.measured.values()):
         return None
+    # Benchmarks can be tracked without a check file, so an invalid one is not an error.
     try:
         checklist = Checklist.load(path, is_measured=True)
     except InputError as error:
-        warnings.warn(f"warning: {error}; its thresholds are not used", Notice, 2)
+        warnings.warn(f"warning: {error}; its thresholds are not used", Notice, stacklevel=2)
         return None
     return checklist if checklist.measured else None
 
@@ -164,19 +180,24 @@ def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterat
     yield from origin_notes({version.name: version.measured.values() for version in versions})
     yield from _late_benchmark_notes(versions, all_trends)
     yield from _outlier_notes(versions, all_trends)
-    all_trends = [trend for trend in all_trends if trend.benchmark is None]
-    by_span: dict[tuple[str, int, int], list[str]] = {}
+    election_trends = [trend for trend in all_trends if trend.benchmark is None]
+    yield from _span_notes(versions, election_trends)
+    yield from _fault_notes(versions, election_trends)
+    yield from _censoring_notes(versions, election_trends)
+
+
+def _span_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
+    """Yield notes on the metrics that begin after the first version, or end before the last."""
+    metrics_by_span: dict[tuple[str, int, int], list[str]] = defaultdict(list)
     for trend in all_trends:
-        span = trend.name, trend.course[0].version, trend.course[-1].version
-        by_span.setdefault(span, []).append(trend.metric)
-    for (name, first, last), metrics in by_span.items():
-        if last - first + 1 < len(versions):
-            yield (
-                f"For {joined(metrics)} of {name}, the first version with a value is "
-                f"{versions[first].name}, and the last is {versions[last].name}."
-            )
-    yield from _fault_notes(versions, all_trends)
-    yield from _censoring_notes(versions, all_trends)
+        first, last = trend.course[0].version, trend.course[-1].version
+        if first > 0 or last < len(versions) - 1:
+            metrics_by_span[trend.name, first, last].append(trend.metric)
+    for (name, first, last), metrics in metrics_by_span.items():
+        yield (
+            f"For {joined(metrics)} of {name}, the first version with a value is "
+            f"{versions[first].name}, and the last is {versions[last].name}."
+        )
 
 
 def _fault_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
@@ -204,6 +225,14 @@ def _outlier_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> 
         yield f"Ignored as {plural('one-off outlier', len(names))}: {listed(names)}."
 
 
+class _Failures(NamedTuple):
+    """The measured elections of one version that produced no leader."""
+
+    version_name: str
+    failed: int
+    size: int
+
+
 def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
     """Explain how the trends treat elections and trials without a leader."""
     failing = []
@@ -211,9 +240,9 @@ def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -
         for elections in version.measured.values():
             sample = elections.sample
             if not elections.method.tool and sample.seen < sample.size:
-                failing.append((sample.size - sample.seen, sample.size, version.name))
+                failing.append(_Failures(version.name, sample.size - sample.seen, sample.size))
     if failing:
-        failed, size, name = max(failing, key=lambda counts: counts[0] / counts[1])
+        name, failed, size = max(failing, key=lambda failures: failures.failed / failures.size)
         yield f"At worst, {failed:,} of {size:,} elections produced no leader, in {name}."
     if any(trend.bounds for trend in all_trends):
         yield 'A value with ">" is a lower bound, because too many trials did not finish.'
@@ -229,18 +258,20 @@ def _late_benchmark_notes(
     versions: Sequence[Version], all_trends: Sequence[Trend]
 ) -> Iterator[str]:
     """Yield notes on the benchmarks that have no value in the first version."""
-    titles: dict[int, dict[str, None]] = defaultdict(dict)
+    titles_by_start: dict[int, list[str]] = defaultdict(list)
     for trend in all_trends:
         if trend.benchmark is not None and trend.verdict not in (NEW, REMOVED):
-            titles[trend.points[0].version][trend.title] = None
-    for start in sorted(titles.keys() - {0}):
-        yield f"The first value of {listed(titles[start])} is from {versions[start].name}."
+            titles_by_start[trend.points[0].version].append(trend.title)
+    for start, titles in sorted(titles_by_start.items()):
+        if start > 0:
+            names = listed(dict.fromkeys(titles))
+            yield f"The first value of {names} is from {versions[start].name}."
 
 
 def _is_baseline(path: str) -> bool:
+    """Recognise a baseline by its keys, without parsing the file."""
     check_input(path)
     with open(path, "rb") as file:
-        start = file.read(2**24).replace(b"\0", b"")
-    return all(
-        re.search(rb'"%b"\s*:' % key, start) for key in (b"format", b"raftfast", b"scenarios")
-    )
+        # Without its zero bytes, ASCII text in UTF-16 looks like UTF-8.
+        start = file.read(_SEARCHED_BYTES).replace(b"\0", b"")
+    return all(re.search(rb'"%b"\s*:' % key, start) for key in _BASELINE_KEYS)

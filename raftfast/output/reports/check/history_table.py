@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from raftfast._util.wording import number_text
 from raftfast.checks.history.result import HistoryStep, Trend, Version
@@ -14,6 +15,18 @@ from .number_cells import ChangeCells, Unit, relative_change, value_cell
 
 _OVERALL = "overall"
 _INTERVAL = "95 % interval"
+
+
+class _Column(NamedTuple):
+    """The cells of one scenario in one column."""
+
+    by_version: Sequence[str]
+    overall: str = ""
+    interval: str = ""
+
+    @property
+    def cells(self) -> list[str]:
+        return [*self.by_version, self.overall, self.interval]
 
 
 def version_table(
@@ -38,22 +51,30 @@ def version_table(
     rows: list[Sequence[str]] = []
     for name in dict.fromkeys(trend.name for trend in trends):
         by_metric = {trend.metric: trend for trend in trends if trend.name == name}
-        columns = [[*(versions[index].name for index in shown), _OVERALL, _INTERVAL]]
-        for metric in metrics:
-            if metric in by_metric:
-                trend = by_metric[metric]
-                columns.append([*_value_cells(trend, shown), *total_change(trend, versions)])
-            else:
-                columns.append([""] * len(columns[0]))
+        labels = [*(versions[index].name for index in shown), _OVERALL, _INTERVAL]
+        columns = [_metric_column(by_metric.get(metric), versions, shown) for metric in metrics]
         if has_guards:
-            columns.append([*_worse_guard_counts(guards.get(name, ()), shown), ""])
+            columns.append(_guard_column(guards.get(name, ()), shown))
         if has_subjects:
-            columns.append([*(versions[index].subject for index in shown), "", ""])
+            columns.append(_Column([versions[index].subject for index in shown]))
         rows.append([Strong(name), *([""] * len(headings))])
-        rows += [row for row in zip(*columns, strict=True) if any(row[1:])]
-    first_name, *body = rows
+        cells_by_row = zip(*(column.cells for column in columns), strict=True)
+        for label, cells in zip(labels, cells_by_row, strict=True):
+            if any(cells):
+                rows.append([label, *cells])
+    # To save a line, the name of the first scenario moves into the header.
+    (first_name, *_), *body = rows
     left = (0, -1) if has_subjects else (0,)
-    return Table([first_name[0], *headings], body, left, is_prose=has_subjects)
+    return Table([first_name, *headings], body, left, is_prose=has_subjects)
+
+
+def _metric_column(
+    trend: Trend | None, versions: Sequence[Version], shown: Sequence[int]
+) -> _Column:
+    if trend is None:  # Only other scenarios have this metric.
+        return _Column([""] * len(shown))
+    total = total_change(trend, versions)
+    return _Column(_value_cells(trend, shown), total.change, total.interval)
 
 
 def _value_cells(trend: Trend, shown: Sequence[int]) -> list[str]:
@@ -82,7 +103,8 @@ def _step_cell(step: HistoryStep, trend: Trend) -> str:
 def step_text(step: HistoryStep, trend: Trend, at_least: str = "at least") -> str:
     if not step.before:
         return f"to {number_text(step.after)}"
-    is_bound = any(step.version - point.version in (0, 1) for point in trend.bounds)
+    compared_versions = (step.version - 1, step.version)
+    is_bound = any(point.version in compared_versions for point in trend.bounds)
     change = f"{100 * (step.after / step.before - 1):+.1f} %"
     return f"{at_least} {change}" if is_bound else change
 
@@ -94,6 +116,7 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
         return ChangeCells()
     if not trend.is_comparable:
         return ChangeCells("the faults differ")
+    # A lower bound proves a change only if it is the last value, and exceeds the first.
     if first in trend.bounds or (last in trend.bounds and last.value <= first.value):
         return ChangeCells("?")
     interval = UNKNOWN
@@ -108,11 +131,18 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
     return cells
 
 
-def _worse_guard_counts(guards: Sequence[Trend], shown: Sequence[int]) -> list[str]:
-    """Count the guards that became worse in each version, and then those that are worse overall."""
-    worse = [{trend.name for trend in guards if _has_worse_step(trend, index)} for index in shown]
-    worse.append({trend.name for trend in guards if trend.has_changed and is_worse(trend)})
-    return [str(len(names)) if names else "" for names in worse]
+def _guard_column(guards: Sequence[Trend], shown: Sequence[int]) -> _Column:
+    """Count the guards that became worse in each version, and those that are worse overall."""
+    by_version = [
+        _guard_count(trend for trend in guards if _has_worse_step(trend, index)) for index in shown
+    ]
+    overall = _guard_count(trend for trend in guards if trend.has_changed and is_worse(trend))
+    return _Column(by_version, overall)
+
+
+def _guard_count(trends: Iterable[Trend]) -> str:
+    names = {trend.name for trend in trends}  # A guard has a trend for each of its metrics.
+    return str(len(names)) if names else ""
 
 
 def _has_worse_step(trend: Trend, version: int) -> bool:
@@ -123,7 +153,10 @@ def _has_worse_step(trend: Trend, version: int) -> bool:
 
 def has_risen(trend: Trend) -> bool:
     """Return whether a clear change is a rise. Use the interval, as the values may be bounds."""
-    return trend.total is not None and (trend.total.ci95[0] or 0) > 0
+    if trend.total is None:
+        return False
+    low, _ = trend.total.ci95
+    return low is not None and low > 0
 
 
 def is_worse(trend: Trend) -> bool:

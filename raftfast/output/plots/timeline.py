@@ -1,9 +1,13 @@
-"""The plot for `raftfast trace`: the timeline of one election, with a lane for each server."""
+"""The plot for `raftfast trace`: the timeline of one election, with a lane for each server.
+
+Horizontal positions run from 0 to 1, and `TimeAxis` maps times to them. A server's id is its
+vertical position, with S0 at the top. Names that end in `_in` are lengths in inches.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from statistics import median
@@ -84,6 +88,9 @@ _AXES_IN = WIDTH_IN - 0.6
 _CAPTION_IN = 0.95
 """The minimum width of a caption, in inches."""
 
+_TICK_GAP_IN = 0.55
+_POINTS_PER_INCH = 72
+
 _EXPLAINED_MAX = 1000
 """The maximum number of events that a reader can step through in an HTML report."""
 
@@ -107,44 +114,61 @@ def draw_timeline(transcript: Transcript) -> Figure:
     `time_axis(timeline(transcript)).position(at_ms)` gives the horizontal position of a time.
     """
     shown = timeline(transcript)
-    axis = time_axis(shown)
-    captions = _lay_out([caption for caption in shown.captions if axis.shows(caption.at_ms)], axis)
-    lines = max((len(caption.lines) for caption in captions), default=0)
-    height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
-    part = "; only the longest election is shown" if shown.from_ms > 0 else ""
-    labelled = {line for caption in captions for line in caption.lines}
-    headings = [caption.heading for caption in shown.captions if caption.heading]
-    hidden = sum(heading not in labelled for heading in headings)
-    if hidden:
-        part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
-    figure = new_figure(shown.finding, transcript.heading + part, height_in)
+    scale = time_axis(shown)
+    captions = _lay_out(
+        [caption for caption in shown.captions if scale.shows(caption.at_ms)], scale
+    )
+    caption_lines = max((len(caption.lines) for caption in captions), default=0)
+    height_in = 1.9 + _LINE_IN * caption_lines + 0.42 * shown.servers
+    figure = new_figure(shown.finding, transcript.heading + _omissions(shown, captions), height_in)
     if has_given_axes():
-        axes = below = new_panels(figure)
+        axes = legend_axes = new_panels(figure)
     else:
-        axes, below = new_panels(figure, 2, height_ratios=(1, 0.001))
-        below.axis("off")
+        # An empty panel below the lanes holds the legend.
+        axes, legend_axes = new_panels(figure, 2, height_ratios=(1, 0.001))
+        legend_axes.axis("off")
+    _set_up_lanes(axes, shown.servers)
+    _draw_times(axes, scale)
+    if not has_given_axes():  # The captions need the full width, and the room of the title.
+        _draw_captions(axes, captions, caption_lines)
+    _draw_timers(axes, shown.timers, scale)
+    _draw_stretches(axes, shown.troubles, _DISRUPTIONS, _TROUBLE_HEIGHT, scale)
+    _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, scale)
+    _draw_messages(axes, list(_visible_messages(shown, scale)), scale)
+    _explain_events(axes, transcript, scale)
+    _draw_legend(axes, legend_axes)
+    return figure
+
+
+def _omissions(shown: Timeline, captions: Sequence[_PlacedCaption]) -> str:
+    """Return the end of the subtitle, which says what the plot leaves out."""
+    text = "; only the longest election is shown" if shown.from_ms > 0 else ""
+    written = {line for caption in captions for line in caption.lines}
+    headings = [caption.heading for caption in shown.captions if caption.heading]
+    if unlabelled := sum(heading not in written for heading in headings):
+        text += f"; there is no room to label {counted(unlabelled, 'term')} (see --summary)"
+    return text
+
+
+def _set_up_lanes(axes: Axes, servers: int) -> None:
     axes.set_xlim(0, 1)
-    axes.set_ylim(shown.servers - 0.7, -0.6)
+    axes.set_ylim(servers - 0.7, -0.6)
     axes.grid(False)
-    axes.set_yticks(range(shown.servers), [f"S{i}" for i in range(shown.servers)])
+    axes.set_yticks(range(servers), [f"S{server}" for server in range(servers)])
     axes.tick_params(axis="y", length=0)
     axes.spines.left.set_visible(False)
-    _draw_times(axes, axis)
-    if not has_given_axes():  # The captions need the full width, and the room of the title.
-        _draw_captions(axes, captions, lines)
-    _draw_timers(axes, shown.timers, axis)
-    _draw_stretches(axes, shown.troubles, _DISRUPTIONS, _TROUBLE_HEIGHT, axis)
-    _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, axis)
-    messages = [
-        replace(message, fate=_LATE) if message.to_ms > shown.to_ms else message
-        for message in shown.messages
-        if message.from_ms < shown.to_ms
-    ]
-    _draw_messages(axes, [message for message in messages if axis.shows(message.from_ms)], axis)
-    _explain_events(axes, transcript, axis)
+
+
+def _visible_messages(shown: Timeline, scale: TimeAxis) -> Iterator[Arrow]:
+    for message in shown.messages:
+        if message.from_ms < shown.to_ms and scale.shows(message.from_ms):
+            yield replace(message, fate=_LATE) if message.to_ms > shown.to_ms else message
+
+
+def _draw_legend(axes: Axes, legend_axes: Axes) -> None:
     handles, labels = axes.get_legend_handles_labels()
     handles_by_label = dict(zip(labels, handles, strict=True))
-    below.legend(
+    legend_axes.legend(
         handles=[handles_by_label[label] for label in _LEGEND if label in handles_by_label],
         loc="upper left",
         ncols=5,
@@ -153,15 +177,17 @@ def draw_timeline(transcript: Transcript) -> Figure:
         borderpad=0,
         columnspacing=1.2,
     )
-    return figure
 
 
-def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
+def _explain_events(axes: Axes, transcript: Transcript, scale: TimeAxis) -> None:
     """Attach a tooltip to each event, with the state of every server at that moment."""
-    moments = [state for state in server_states(transcript) if axis.shows(state[0].at_ms)]
+    moments = [
+        (event, states) for event, states in server_states(transcript) if scale.shows(event.at_ms)
+    ]
     moments = moments[:_EXPLAINED_MAX]
     events = [event for event, _ in moments]
-    x = [axis.position(event.at_ms) for event in events]
+    x = [scale.position(event.at_ms) for event in events]
+    # An event that has no server is placed above the first lane.
     y = [-0.5 if event.server is None else event.server for event in events]
     texts = [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events]
     tables = []
@@ -172,9 +198,11 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
 
 
 def time_axis(shown: Timeline) -> TimeAxis:
+    """Return an axis that gives most of its room to the votes and the changes of roles."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
-    messages = messages or arrived[: 3 * shown.servers]
+    if not messages:  # Nobody voted, so show the first few heartbeats.
+        messages = arrived[: 3 * shown.servers]
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
@@ -191,59 +219,67 @@ def _draw_stretches(
     stretches: Iterable[Stretch],
     styles: dict[str, dict[str, Any]],
     height: float,
-    axis: TimeAxis,
+    scale: TimeAxis,
 ) -> None:
-    for state, how in styles.items():
+    for state, look in styles.items():
         matching = [stretch for stretch in stretches if stretch.state == state]
-        left = np.array([axis.position(stretch.from_ms) for stretch in matching])
-        width = np.array([axis.position(stretch.to_ms) for stretch in matching]) - left
-        if width.any():
+        lefts = np.array([scale.position(stretch.from_ms) for stretch in matching])
+        widths = np.array([scale.position(stretch.to_ms) for stretch in matching]) - lefts
+        if widths.any():
             lanes = np.array([stretch.server for stretch in matching])
-            seen = width > 0
-            size = (lanes[seen], width[seen], height, left[seen])
-            axes.barh(*size, label=state, **{"linewidth": 0, **how})
+            visible = widths > 0
+            axes.barh(
+                y=lanes[visible],
+                width=widths[visible],
+                height=height,
+                left=lefts[visible],
+                label=state,
+                **{"linewidth": 0, **look},
+            )
 
 
-def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], axis: TimeAxis) -> None:
+def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], scale: TimeAxis) -> None:
     """Draw each election timer as an area whose height is the time left."""
     areas = []
     for timer in timers:
-        between = axis.times[(axis.times > timer.from_ms) & (axis.times < timer.to_ms)]
-        if not (between.size or axis.shows(timer.from_ms) or axis.shows(timer.to_ms)):
+        between = scale.times[(scale.times > timer.from_ms) & (scale.times < timer.to_ms)]
+        if not (between.size or scale.shows(timer.from_ms) or scale.shows(timer.to_ms)):
             continue
         times = np.array([timer.from_ms, *between, timer.to_ms])
-        x = [axis.position(at_ms) for at_ms in times]
-        left_ms = timer.expires_ms - np.minimum(times, axis.times[-1])
-        height = _TIMER_HEIGHT * left_ms / (timer.expires_ms - timer.from_ms or 1.0)
+        x = [scale.position(at_ms) for at_ms in times]
+        remaining_ms = timer.expires_ms - np.minimum(times, scale.times[-1])
+        height = _TIMER_HEIGHT * remaining_ms / (timer.expires_ms - timer.from_ms or 1.0)
         base = timer.server - _ROLE_HEIGHT / 2
         areas.append([(x[0], base), *zip(x, base - height, strict=True), (x[-1], base)])
     how: dict[str, Any] = {"facecolor": _TIMER, "linewidth": 0, "zorder": 0.5}
     axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
 
 
-def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> None:
+def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> None:
     """Draw each message as an arrow from sender to receiver. The arrow of a lost message ends
     before the next lane, and the arrow of a late message ends at the edge of the plot."""
     for kind, (colour, dashes, width) in _MESSAGES.items():
         matching = [message for message in messages if message.kind == kind]
         if not matching:
             continue
-        begin = np.array([(axis.position(message.from_ms), message.sender) for message in matching])
-        end = np.array([(axis.position(message.to_ms), message.receiver) for message in matching])
-        way = end - begin
-        fates = np.array([message.fate for message in matching])
-        way[fates == "lost", 1] = 0.5 * np.sign(way[fates == "lost", 1])
-        late = fates == _LATE
-        way[late, 1] -= 0.5 * np.sign(way[late, 1])
-        lines = np.stack([begin, begin + way], axis=1)
+        starts = np.array([(scale.position(arrow.from_ms), arrow.sender) for arrow in matching])
+        targets = np.array([(scale.position(arrow.to_ms), arrow.receiver) for arrow in matching])
+        fates = np.array([arrow.fate for arrow in matching])
+        lost, late = fates == "lost", fates == _LATE
+        vectors = targets - starts
+        _, lanes_crossed = vectors.T  # This is a view, so the next lines shorten the vectors.
+        lanes_crossed[lost] = 0.5 * np.sign(lanes_crossed[lost])
+        lanes_crossed[late] -= 0.5 * np.sign(lanes_crossed[late])
+        ends = starts + vectors
+        lines = np.stack([starts, ends], axis=1)
         how: dict[str, Any] = {"color": colour, "zorder": 3}
         axes.add_collection(
             LineCollection(list(lines), label=kind, linestyle=dashes, linewidth=width, **how)
         )
         # Arrows cannot be dashed, so draw them too thin to see and use only their heads.
         axes.quiver(
-            *begin[~late].T,
-            *way[~late].T,
+            *starts[~late].T,
+            *vectors[~late].T,
             angles="xy",
             scale_units="xy",
             scale=1,
@@ -256,23 +292,23 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
         )
         for fate, mark in _FATES.items():
             if kind != "heartbeat" and fate in fates:
-                ends = lines[fates == fate, 1]
-                axes.plot(*ends.T, label=fate, linestyle="none", zorder=4, clip_on=False, **mark)
+                x, y = ends[fates == fate].T
+                axes.plot(x, y, label=fate, linestyle="none", zorder=4, clip_on=False, **mark)
 
 
-def _draw_times(axes: Axes, axis: TimeAxis) -> None:
+def _draw_times(axes: Axes, scale: TimeAxis) -> None:
     """Label the start of each burst of events, and the length of each wait between bursts."""
     ticks: dict[float, str] = {}
-    begins_ms = [begin_ms for begin_ms, _ in axis.scenes]
-    _, end_ms = axis.scenes[-1]
+    begins_ms = [begin_ms for begin_ms, _ in scale.scenes]
+    _, end_ms = scale.scenes[-1]
     for at_ms in (*begins_ms, end_ms):
-        x = axis.position(at_ms)
-        if not ticks or (x - max(ticks)) * _AXES_IN > 0.55:
+        x = scale.position(at_ms)
+        if not ticks or (x - max(ticks)) * _AXES_IN > _TICK_GAP_IN:
             ticks[x] = f"{at_ms:,.0f}"
     axes.set_xticks(list(ticks), list(ticks.values()))
     axes.set_xlabel("time (ms), not to scale")
-    for begin_ms, end_ms in axis.folds:
-        begin, end = axis.position(begin_ms), axis.position(end_ms)
+    for begin_ms, end_ms in scale.folds:
+        begin, end = scale.position(begin_ms), scale.position(end_ms)
         how: dict[str, Any] = {"transform": axes.get_xaxis_transform(), "zorder": 5}
         axes.plot([begin, end], [0, 0], "w:", linewidth=2, clip_on=False, **how)
         text = f"{end_ms - begin_ms:,.0f} ms"
@@ -282,18 +318,20 @@ def _draw_times(axes: Axes, axis: TimeAxis) -> None:
             axes.text((begin + end) / 2, 0, text, **how)
 
 
-def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[_PlacedCaption]:
+def _lay_out(captions: list[Caption], scale: TimeAxis) -> list[_PlacedCaption]:
     """Place the captions that fit.
 
     A caption begins at its time, or as close to it as the other captions allow.
     """
     width = _CAPTION_IN / _AXES_IN
     while len(captions) * width > 1:
-        del captions[len(captions) // 2]
-    places = [axis.position(caption.at_ms) for caption in captions]
+        del captions[len(captions) // 2]  # Keep those on the start and the end of the election.
+    places = [scale.position(caption.at_ms) for caption in captions]
+    # From the right, move each caption left until it has room before its neighbour.
     edges = [1.0]
     for x in reversed(places):
         edges.insert(0, min(x, edges[0] - width))
+    # That may have pushed the first captions off the plot, so leave room for them.
     edges = [max(left, i * width) for i, left in enumerate(edges)]
     laid_out = []
     for caption, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
@@ -312,7 +350,7 @@ def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: i
             axes.annotate(
                 line,
                 (left, 1),
-                (0, 72 * _LINE_IN * (most_lines - i)),
+                (0, _POINTS_PER_INCH * _LINE_IN * (most_lines - i)),
                 xycoords=("data", "axes fraction"),
                 textcoords="offset points",
                 va="top",
@@ -322,8 +360,8 @@ def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: i
 
 
 _SCENES_MAX = 8
-_FOLD_WIDTH = 0.2
-_FOLDS_WIDTH_MAX = 0.45
+_FOLD_WIDTH, _FOLDS_WIDTH_MAX = 0.2, 0.45
+"""The mean width of a fold, and the maximum for all folds together, as fractions of the axis."""
 _END = 0.97
 """The horizontal position of the last event. The room to its right shows the final state."""
 
@@ -350,12 +388,17 @@ class TimeAxis:
         """`marks` are the important `instants`. A gap longer than `wait_ms` ends a scene."""
         marks = {*marks, *ends}
         times = np.array(sorted({*instants, *marks}))
-        times = times[(times >= ends[0]) & (times <= ends[1])]
+        first_ms, last_ms = ends
+        times = times[(times >= first_ms) & (times <= last_ms)]
         scenes = np.split(times, np.flatnonzero(np.diff(times) > wait_ms) + 1)
         scenes = _most_important(scenes, np.array(list(marks)))
         self.times = np.concatenate(scenes)
         self.scenes = [(float(scene[0]), float(scene[-1])) for scene in scenes]
         self.folds = [(begin, end) for (_, begin), (end, _) in pairwise(self.scenes)]
+        self._positions = self._compute_positions()
+
+    def _compute_positions(self) -> NDArray[np.float64]:
+        """Return the horizontal position of each of the `times`."""
         gaps = np.diff(self.times)
         is_fold = np.isin(self.times[:-1], [begin for begin, _ in self.folds])
         # Compress the gaps, because some messages take a hundred times as long as others.
@@ -363,8 +406,9 @@ class TimeAxis:
         folds_width = min(_FOLDS_WIDTH_MAX, _FOLD_WIDTH * len(self.folds))
         widths[is_fold] *= folds_width / (widths[is_fold].sum() or 1.0)
         widths[~is_fold] *= (1 - folds_width) / (widths[~is_fold].sum() or 1.0)
-        self._positions = np.concatenate([[0.0], np.cumsum(widths)])
-        self._positions *= _END / (self._positions[-1] or 1.0)
+        positions = np.concatenate([[0.0], np.cumsum(widths)])
+        positions *= _END / (positions[-1] or 1.0)
+        return positions
 
     def position(self, at_ms: float) -> float:
         """Return the position of a time. Times beyond either end of the axis are clamped to 0 or
@@ -379,12 +423,12 @@ class TimeAxis:
 def _most_important(
     scenes: Sequence[NDArray[np.float64]], marks: NDArray[np.float64]
 ) -> list[NDArray[np.float64]]:
-    """Return the `_SCENES_MAX` most important scenes, in chronological order."""
+    """Return up to `_SCENES_MAX` scenes, preferring marked ones, and then those near either end."""
 
-    def importance(i: int) -> tuple[bool, int]:
+    def rank(i: int) -> tuple[bool, int]:
         is_marked = np.isin(scenes[i], marks).any()
         from_an_end = min(i, len(scenes) - 1 - i)
         return not is_marked, from_an_end
 
-    kept = sorted(range(len(scenes)), key=importance)[:_SCENES_MAX]
+    kept = sorted(range(len(scenes)), key=rank)[:_SCENES_MAX]
     return [scenes[i] for i in sorted(kept)]

@@ -222,7 +222,16 @@ def _log(folder: str, name: str, source: str) -> list[Commit]:
         _, mode, _, blob, status = raw_diff.split()[:5]
         if blob.startswith(_NO_BLOB):
             continue
-        history.append(Commit(commit_id, date, subject, fields[-1], blob, mode == _LINK_MODE))
+        history.append(
+            Commit(
+                id=commit_id,
+                date=date,
+                subject=subject,
+                path=fields[-1],
+                blob=blob,
+                is_link=mode == _LINK_MODE,
+            )
+        )
         if status.startswith("C"):
             break  # Any two baselines are similar enough for git to see a copy.
     return history[::-1]

@@ -188,7 +188,15 @@ def throughput_result(
         reference = before.value
         estimated = now.value - before.value
         interval = _throughput_change(before, now)
-    result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, interval)
+    result = CheckResult(
+        scenario=scenario,
+        metric=THROUGHPUT,
+        threshold=threshold,
+        status=ADVICE,
+        reference=reference,
+        value=now.value,
+        ends=interval,
+    )
     if threshold is None:
         return result
     evidence = ThresholdEvidence(estimated, interval, *threshold.bounds(reference))

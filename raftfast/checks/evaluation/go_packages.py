@@ -40,7 +40,7 @@ def _failed(methods: Iterable[Method]) -> list[str]:
 
 def _breached(title: str) -> CheckedPackage:
     name = part_name(title)
-    threshold = Threshold(CENSORED, "<= 0", "value", None, 0.0)
+    threshold = Threshold(CENSORED, "<= 0", of="value", high=0.0)
     message = "it did not compile, failed a test or crashed"
     breach = CheckResult(name, CENSORED, threshold, BREACHED, words=message, benchmark=title)
     return CheckedPackage(name, [breach])

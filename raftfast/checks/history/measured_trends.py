@@ -94,7 +94,16 @@ def _metric_trend(
     else:
         is_drift = _is_drift(kept, step_versions, free_steps=1)
     steps = proven_steps(_steps(kept, step_versions), kept, bounds)
-    trend = Trend(name, metric, values, total, steps, False, bounds, outliers=outliers)
+    trend = Trend(
+        name=name,
+        metric=metric,
+        points=values,
+        total=total,
+        steps=steps,
+        is_drift=False,
+        bounds=bounds,
+        outliers=outliers,
+    )
     if is_drift and trend.has_changed:
         # Drop the other steps, because their positions within a drift are arbitrary.
         jumps = _main_jumps(trend, kept)

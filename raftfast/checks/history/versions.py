@@ -43,7 +43,14 @@ def versions_in_git(
         whole = cache(partial(load, commit)) if baseline.is_saved else None
         measured = baseline.elections()
         versions.append(
-            Version(commit.id[:7], commit.subject, commit.date, baseline.scenarios, measured, whole)
+            Version(
+                name=commit.id[:7],
+                subject=commit.subject,
+                date=commit.date,
+                records=baseline.scenarios,
+                measured=measured,
+                whole=whole,
+            )
         )
     if not versions:
         raise problems[-1]
@@ -73,4 +80,11 @@ def of_file(
     """Load a file or REVISION:PATH as a `Version`, as `Baseline.load` does."""
     baseline = Baseline.load(path, read_times)
     whole = (lambda: baseline) if baseline.is_saved else None
-    return Version(name, subject, "", baseline.scenarios, baseline.elections(), whole)
+    return Version(
+        name=name,
+        subject=subject,
+        date="",
+        records=baseline.scenarios,
+        measured=baseline.elections(),
+        whole=whole,
+    )

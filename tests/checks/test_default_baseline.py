@@ -118,3 +118,9 @@ def test_the_key_must_be_a_path(folder, value):
     done = folder.check()
     assert done.code == 2
     assert "against" in done.err and "the path of a baseline" in done.err
+
+
+def test_the_advice_on_stderr_quotes_the_path_of_a_missing_baseline(folder):
+    folder.write(f'against = "my b.json"\n{SCENARIO}')
+    advice = folder.check("--strict", "--format", "json").err
+    assert advice.endswith(("add --save 'my b.json'\n", 'add --save "my b.json"\n'))

@@ -124,3 +124,22 @@ def test_the_advice_on_stderr_quotes_the_path_of_a_missing_baseline(folder):
     folder.write(f'against = "my b.json"\n{SCENARIO}')
     advice = folder.check("--strict", "--format", "json").err
     assert advice.endswith(("add --save 'my b.json'\n", 'add --save "my b.json"\n'))
+
+
+@pytest.mark.parametrize(
+    "edit", ["-p latency=40", "--latency-ms 40", "--servers 3", "--scenario slow-disk"]
+)
+def test_accepting_a_change_does_not_save_an_edit_that_the_next_check_lacks(folder, edit):
+    folder.save(NAMED)
+    option, value = edit.split()
+    done = folder.check(option, value, "--allow-changed")
+    assert f"put the values of {option} into the scenario" in words(done.out)
+    assert done.out.endswith("  raftfast check --save b.json\n")
+
+
+def test_accepting_a_change_keeps_the_faults_that_name_the_scenarios(folder):
+    faults = ["--scenario", "slow-disk", "--scenario", "leader-crash"]
+    folder.save(NAMED, *faults)
+    folder.write(NAMED + SLOWER)
+    done = folder.check(*faults, "--allow-changed")
+    assert done.out.endswith(f"  raftfast check {' '.join(faults)} --save b.json\n")

@@ -201,7 +201,7 @@ def time_axis(shown: Timeline) -> TimeAxis:
     """Return an axis that gives most of its room to the votes and the changes of roles."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
-    if not messages:  # Nobody voted, so show the first few heartbeats.
+    if not messages:  # Only heartbeats arrived, so show the first few.
         messages = arrived[: 3 * shown.servers]
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}

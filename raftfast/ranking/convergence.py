@@ -237,7 +237,15 @@ class Judge:
             outcomes, unavailable = self._observe(config, VERDICT)
         worst = max(outcomes, key=OUTCOMES.index)
         share = outcomes.count(worst) / len(outcomes)
-        return JudgedFault(fault, worst, share, outcomes.index(worst), unavailable, scenario, keys)
+        return JudgedFault(
+            fault=fault,
+            outcome=worst,
+            share=share,
+            trial=outcomes.index(worst),
+            unavailable=unavailable,
+            scenario=scenario,
+            keys=keys,
+        )
 
     def _fails_screen(self, config: EngineConfig) -> bool:
         for window in _SCREENS:

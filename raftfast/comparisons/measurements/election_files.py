@@ -52,7 +52,9 @@ def read_files(
     criteria = checked_criteria(failed_if)
     if column is not None:
         column = column.strip()
-    wanted = Wanted(ELECTIONS, column, unit_ms, methods, criteria)
+    wanted = Wanted(
+        names=ELECTIONS, column=column, unit_ms=unit_ms, earlier=methods, failed_if=criteria
+    )
     return {path: read_times(path, Origin(key), wanted, per) for path in paths}
 
 
@@ -138,11 +140,11 @@ def _pooled(parts: Sequence[ElectionTimes]) -> Elections:
     are_means = any(part.are_means for part in parts)
     columns = [part.columns if part.method.hold_ms == method.hold_ms else {} for part in parts]
     return Elections(
-        elections(times_ms),
-        are_means,
-        method,
-        stalls_ms if stalls_ms.size else None,
-        further_columns(columns, method),
+        sample=elections(times_ms),
+        are_means=are_means,
+        method=method,
+        stalls_ms=stalls_ms if stalls_ms.size else None,
+        columns=further_columns(columns, method),
     )
 
 

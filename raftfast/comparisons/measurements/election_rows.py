@@ -79,7 +79,9 @@ def compare_benchmarks(
     for pair, rows in zip(pairs, rows_per_pair, strict=True):
         size = min(pair.before.size, pair.after.size)
         worst_first = tuple(sorted(rows, key=_rank))
-        results[pair.benchmark].append(PairwiseResult(pair.name, {}, size, False, worst_first))
+        results[pair.benchmark].append(
+            PairwiseResult(name=pair.name, group={}, trials=size, paired=False, rows=worst_first)
+        )
 
     asked = DEFAULT_REQUEST + tuple(full_metric(metric) for metric in metrics)
     compared = []
@@ -135,7 +137,13 @@ def has_overall_verdicts(compared: Compared) -> bool:
 
 def measured_side(name: str, measured: Elections) -> Side:
     return Side(
-        name, measured.size, None, measured.failures, 0, times=measured.sample, measured=measured
+        name=name,
+        trials=measured.size,
+        seed=None,
+        censored=measured.failures,
+        violations=0,
+        times=measured.sample,
+        measured=measured,
     )
 
 

@@ -231,7 +231,9 @@ def _variant(
     )
     if list(texts) == ["strategy"]:
         name = label = _strategy_name(values["strategy"], base, scenario)
-    return Variant(name, source, scenario, label, (*origin, *varied))
+    return Variant(
+        name=name, source=source, scenario=scenario, label=label, varied=(*origin, *varied)
+    )
 
 
 def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> AnySource:

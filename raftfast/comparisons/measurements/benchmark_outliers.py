@@ -20,9 +20,12 @@ standard deviations."""
 
 
 class _Rounds(NamedTuple):
-    """The round that may be an outlier, or 0 if there are too few rounds, and the other rounds."""
+    """The rounds of one benchmark on one side, split into the longest round and the others.
 
-    longest_ms: float
+    If there are too few rounds to single one out, `longest_ms` is None and `others` has all rounds.
+    """
+
+    longest_ms: float | None
     others: SampleMoments
 
     @property
@@ -30,28 +33,39 @@ class _Rounds(NamedTuple):
         """The standard deviation relative to the mean, because versions differ in speed."""
         return math.sqrt(self.others.variance) / (self.others.mean or 1.0)
 
-    def has_outlier(self, usual_spread: float) -> bool:
-        deviation_ms = max(self.spread, usual_spread) * self.others.mean
-        limit_ms = max(_FACTOR * self.others.mean, self.others.mean + _DEVIATIONS * deviation_ms)
-        return 0 < limit_ms < self.longest_ms
+    def outlier_ms(self, usual_spread: float) -> float | None:
+        """Return the longest round if it is an outlier, given the spread on a typical side."""
+        if self.longest_ms is None:
+            return None
+        mean_ms = self.others.mean
+        deviation_ms = max(self.spread, usual_spread) * mean_ms
+        limit_ms = max(_FACTOR * mean_ms, mean_ms + _DEVIATIONS * deviation_ms)
+        return self.longest_ms if 0 < limit_ms < self.longest_ms else None
 
 
 def without_outliers(
     sides: Sequence[Mapping[str, Elections]], files: Iterable[str]
 ) -> list[dict[str, Elections]]:
-    """Mark the outliers. A slow round is no outlier if another side has several such rounds."""
+    """Return a copy of each side's benchmarks, with `outlier_ms` set if a round is an outlier.
+
+    A slow round is no outlier if the benchmark's rounds vary as widely on the other sides.
+    """
+    rounds_of_sides = [
+        {name: rounds for name, times in side.items() if (rounds := _split_rounds(times))}
+        for side in sides
+    ]
+    spreads: dict[str, list[float]] = {}
+    for rounds_by_name in rounds_of_sides:
+        for name, rounds in rounds_by_name.items():
+            spreads.setdefault(name, []).append(rounds.spread)
+    usual_spreads = {name: median_high(spreads[name]) for name in spreads}
+
     marked = [dict(side) for side in sides]
-    by_name: dict[str, list[tuple[dict[str, Elections], str, _Rounds]]] = {}
-    for side, file in zip(marked, files, strict=True):
-        for name, times in side.items():
-            if rounds := _rounds(times):
-                by_name.setdefault(name, []).append((side, file, rounds))
-    for name, versions in by_name.items():
-        usual_spread = median_high(rounds.spread for _, _, rounds in versions)
-        for side, file, rounds in versions:
-            if rounds.has_outlier(usual_spread):
+    for side, file, rounds_by_name in zip(marked, files, rounds_of_sides, strict=True):
+        for name, rounds in rounds_by_name.items():
+            if outlier_ms := rounds.outlier_ms(usual_spreads[name]):
                 label = f"{name} in {file}" if name else file
-                side[name] = side[name]._replace(outlier_ms=rounds.longest_ms, label=label)
+                side[name] = side[name]._replace(outlier_ms=outlier_ms, label=label)
     return marked
 
 
@@ -68,19 +82,29 @@ def outlier_notes(sides: Iterable[Elections]) -> list[str]:
     return [f"{clause[0].upper()}{clause[1:]}." for clause in outlier_clauses(sides)]
 
 
-def _rounds(times: Elections) -> _Rounds | None:
-    if not times.method.tool or times.method.is_folder or times.failures:
+def _split_rounds(times: Elections) -> _Rounds | None:
+    """Return None unless the times are a benchmark's rounds, and their spread is known."""
+    # The times of a folder are the means of whole runs.
+    are_rounds = times.method.tool and not times.method.is_folder
+    if not are_rounds or times.failures:
         return None
     moments = times.moments
     if moments is None or moments.size < 2:
         return None
     if moments.size < _ROUNDS_MIN:
-        # This side keeps a slow round, so its spread must keep that round on other sides, too.
-        return _Rounds(0.0, moments)
-    longest_ms = times.sample.limit
-    if times.method.is_summary:
-        stated_ms = [min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs]
-        longest_ms = max(stated_ms)
+        # A slow round stays in this side's mean. It widens this side's spread, so that an equally
+        # slow round stays in the means of the other sides, too.
+        return _Rounds(longest_ms=None, others=moments)
+    longest_ms = _longest_round_ms(times)
     if longest_ms == math.inf:
         return None
-    return _Rounds(longest_ms, moments.without(longest_ms))
+    return _Rounds(longest_ms, others=moments.without(longest_ms))
+
+
+def _longest_round_ms(times: Elections) -> float:
+    """Return the time of the longest round, or inf if a summary does not state it."""
+    if not times.method.is_summary:
+        return times.sample.limit  # For measured times, this is the largest time.
+    # A summary has the time under "max", or under "longest" if it is not offered as a metric.
+    # `value_ms` is inf for a missing name, so `min` selects the name that is present.
+    return max(min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs)

@@ -1,9 +1,12 @@
-"""Chooses the points of a sweep to assess, because assessing all of them could take minutes."""
+"""Chooses the points of a sweep to assess, because assessing all of them could take minutes.
+
+A *subject* is a scenario in the form in which `runs.problems` looks for its problems.
+"""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -16,14 +19,16 @@ from .heartbeats import first_rounded
 from .specs.spec import Spec
 from .storage.store import Store
 
-_DISTINCT_MAX = 20
-_DRAWN_MAX = 50
+_POINTS_PER_TABLE_MAX = 20
+_SAMPLE_SIZE = 50
 
 
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
     load = partial(spec.scenario, point)
     system = spec._real_system(point)
-    return Subject(spec.simulated(point), system, load, claim, draws=False, is_point=True)
+    return Subject(
+        spec.simulated(point), system, load=load, claim=claim, draws=False, is_point=True
+    )
 
 
 def point_subjects(
@@ -32,15 +37,24 @@ def point_subjects(
     claim: Claim = "trials",
     store: Store | None = None,
     depth: Depth = Depth.TRIALS,
+    *,
+    drawing_timeouts: Collection[int] = (),
 ) -> dict[str, Subject]:
-    """Return the subjects by their names, with their trials if there is a `store`."""
+    """Return the subjects by their names. With a `store`, they have trials and the given `depth`.
+
+    The assessment may ask a strategy for timeouts only at the points in `drawing_timeouts`.
+    """
     subjects = {}
     for point in sorted(set(points)):
-        with suppress(InputError):  # An invalid point of a large sweep has no results anyway.
-            subject = subjects[f"point {point}"] = point_subject(spec, point, claim)
-            if store is not None:
-                subject.depth = depth
-                subject.read_trials = partial(_stored_trials, store, point)
+        try:
+            subject = point_subject(spec, point, claim)
+        except InputError:  # An invalid point of a large sweep has no results anyway.
+            continue
+        subject.draws = point in drawing_timeouts
+        if store is not None:
+            subject.depth = depth
+            subject.read_trials = partial(_stored_trials, store, point)
+        subjects[f"point {point}"] = subject
     return subjects
 
 
@@ -55,16 +69,15 @@ def distinct_points(spec: Spec) -> list[int]:
     """Return the first point, the last point, and a few points that differ in each table."""
     points = {0, spec.size - 1, *first_rounded(spec)}
     for table in ("cluster", "scenario", "timeouts", "protocol", "network", "node", "stop"):
-        points.update(spec.distinct_points(table)[:_DISTINCT_MAX])
+        points.update(spec.distinct_points(table)[:_POINTS_PER_TABLE_MAX])
     return sorted(points)
 
 
 def warn_of_points(spec: Spec) -> None:
+    """Warn of the problems that a sample of the points shows before any trial has run."""
     for point in spec.strategy_points():
         warn_if_unrepeatable(spec.scenario(point))
-    sample = random.Random(0).sample(range(spec.size), min(spec.size, _DRAWN_MAX))
-    drawn = {0, spec.size - 1, *sample, *spec.strategy_points()[:_DRAWN_MAX]}
-    subjects = point_subjects(spec, [*drawn, *distinct_points(spec)])
-    for name in subjects.keys() & {f"point {point}" for point in drawn}:
-        subjects[name].draws = True
-    warn_before_trials(subjects)
+    random_points = random.Random(0).sample(range(spec.size), min(spec.size, _SAMPLE_SIZE))
+    sample = {0, spec.size - 1, *random_points, *spec.strategy_points()[:_SAMPLE_SIZE]}
+    points = sample.union(distinct_points(spec))
+    warn_before_trials(point_subjects(spec, points, drawing_timeouts=sample))

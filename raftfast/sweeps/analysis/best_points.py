@@ -55,6 +55,11 @@ _EXTRA_COLUMNS_WITH_STALLS = ("failover_ms", "needless_per_month")
 _DEFAULT_COUNT = 10
 _REGIONS_MAX = 3
 _ROWS_MAX = 10_000
+_BINS_MAX = 9
+_BINS_MAX_OF_SEVERAL_KEYS = 5
+
+_RATE_BOUND_MIN = 1e-15
+"""`trials_for` computes 1 - bound, which rounding spoils for a smaller bound."""
 
 PointRow = Mapping[str, Any]
 
@@ -84,7 +89,7 @@ class Group:
 
 
 _PlacedGroups = Iterable[tuple[Group, NDArray[np.intp]]]
-"""Groups, each with the rows of its finished points."""
+"""Groups, each with the *places* of its finished points. A place is an index into the columns."""
 
 
 @dataclass(frozen=True)
@@ -161,8 +166,7 @@ class BestPoints:
         The keys in `per` are omitted, and a key for part of a range is replaced by the key for the
         whole range.
         """
-        swept = (key for key in self.keys if key not in self.per)
-        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in swept)
+        keys = (_whole_key(key) for key in self.keys if key not in self.per)
         return [key for key in dict.fromkeys(keys) if key not in (self.by, *self.per)]
 
     @property
@@ -252,7 +256,7 @@ class _Layout:
         self.keys = list(dict.fromkeys([*query.per, *result.keys_swept]))
         # If a part of a range is swept, such as its lower end, the whole range is shown, too.
         swept_parts = [key for key in self.keys if key in PART_KEYS]
-        self.ranges = list(dict.fromkeys(PART_KEYS[key][0] for key in swept_parts))
+        self.ranges = list(dict.fromkeys(map(_whole_key, swept_parts)))
         already_shown = ("point", *query.sort_columns, *self.keys, *self.ranges)
         extra = _extra_columns(result, more, query.filtered_columns)
         self.extra = [name for name in extra if name not in already_shown]
@@ -288,11 +292,13 @@ def best_points(
         region_keys = []
         if seeks_best_per_group:
             region_keys = _add_regions(result, query, groups, places, points)
-            _count_alternatives(result, groups, query.by)
+            _add_alternatives(result, groups, query.by)
 
         candidates = [group.points for group in groups]
         if query.frontier is not None:
-            candidates = _frontiers(result, candidates, (query.by, query.largest), query.frontier)
+            candidates = _frontiers(
+                result, candidates, query.by, query.frontier, largest=query.largest
+            )
         displayed = [best_first[:count] for best_first in candidates]
         rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
         without_election = len(result.without_election(query.by))
@@ -319,6 +325,14 @@ def best_points(
         worst=worst,
         is_named=bool(more),
     )
+
+
+def _whole_key(key: str) -> str:
+    """Return the key of the range to which a part belongs. Any other key stays as it is."""
+    if key not in PART_KEYS:
+        return key
+    range_key, _ = PART_KEYS[key]
+    return range_key
 
 
 def _load_columns(result: SweepColumns, query: _Query) -> None:
@@ -408,7 +422,7 @@ def _add_regions(
     keys = _sampled_choices(result, query.per)
     if not keys:
         return []
-    meaningful = _meaningful_rows(result, places, [query.by, *query.filtered_columns])
+    meaningful = _meaningful_places(result, places, [query.by, *query.filtered_columns])
     placed = zip(groups, meaningful, strict=True)
     if query.has_constraints:
         _add_safest_regions(result, keys, placed, qualified)
@@ -417,12 +431,12 @@ def _add_regions(
     return keys
 
 
-def _meaningful_rows(
+def _meaningful_places(
     result: SweepColumns, places: Sequence[NDArray[np.intp]], columns: Sequence[str]
 ) -> list[NDArray[np.intp]]:
-    """Return each group's rows, without the points to which one of the columns does not apply."""
-    is_meaningless = np.any([inapplicable_mask(result, name) for name in columns], 0)
-    return [rows[~is_meaningless[rows]] for rows in places]
+    """Return each group's places, without the points to which one of the columns does not apply."""
+    is_meaningless = np.any([inapplicable_mask(result, name) for name in columns], axis=0)
+    return [group[~is_meaningless[group]] for group in places]
 
 
 def _bins_by_key(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
@@ -432,16 +446,18 @@ def _bins_by_key(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
 def _add_safest_regions(
     result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, qualified: Sequence[int]
 ) -> None:
+    """Give each group the ranges in which the largest fraction of its points is `qualified`."""
     bins = _bins_by_key(result, keys)
-    first_key = np.array(result.table.columns(keys)[0], float)
+    first_key_values = np.array(result.table.columns(keys)[0], float)
     qualifies = np.isin(result["point"], qualified)
     for group, places in groups:
-        group.region = safest(bins, first_key, places, qualifies)
+        group.region = safest(bins, first_key_values, places, qualifies)
 
 
 def _add_best_regions(
     result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, by: str, largest: bool
 ) -> None:
+    """Give each group the bins with the best values of the column `by`, if that is numeric."""
     if (values := result.table.numbers(by)) is None:
         return
     values = np.where(result.is_leaderless(), np.nan, values)
@@ -461,7 +477,7 @@ def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
         is_upper_bound = row_filter.sign in ("<", "<=") and Metric.of(row_filter.column).is_share
         if is_upper_bound and 0 < row_filter.operand < 1:
             upper_bounds.append(row_filter.operand)
-    if not upper_bounds or min(upper_bounds) <= 1e-15:
+    if not upper_bounds or min(upper_bounds) <= _RATE_BOUND_MIN:
         return 0
     needed = trials_for(min(upper_bounds))
     return needed if needed > result.spec.trials else 0
@@ -490,7 +506,7 @@ def _groups(
 ) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    Also return the rows of each group's finished points that meet the `key_filters`. A group
+    Also return the places of each group's finished points that meet the `key_filters`. A group
     is empty if it has finished points but none of them is in `points`. Raises InputError if there
     are more groups than a table can show.
     """
@@ -499,84 +515,109 @@ def _groups(
     if not result["point"].size:
         return [], []
     meets, (_, *columns) = result.table.meet(key_filters, per)
-    bins_max = 9 if sum(map(is_sampled, columns)) < 2 else 5
-    bins = [Bins.of(values, bins_max) for values in columns]
-    group_of = np.zeros(meets.size, dtype=np.intp)
-    for key in bins:
-        _, firsts, group_of = np.unique(
-            group_of * len(key.values) + key.index, return_index=True, return_inverse=True
-        )
-    if firsts.size > _ROWS_MAX:
-        problem = f"has {firsts.size:,} combinations; at most {_ROWS_MAX:,} can be shown"
+    has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
+    bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX
+    bins_of_keys = [Bins.of(values, bins_max) for values in columns]
+    group_of_place, first_places = _number_groups(bins_of_keys)
+    group_count = first_places.size
+    if group_count > _ROWS_MAX:
+        problem = f"has {group_count:,} combinations; at most {_ROWS_MAX:,} can be shown"
         raise Origin("per").wrong(",".join(per), problem)
 
-    def divided(rows: NDArray[np.intp]) -> list[NDArray[np.intp]]:
-        ends = np.bincount(group_of[rows], minlength=firsts.size).cumsum()
-        return np.split(rows[group_of[rows].argsort(kind="stable")], ends[:-1])
+    def split_by_group(places: NDArray[np.intp]) -> list[NDArray[np.intp]]:
+        """Return the places of each group, in the order in which they were given."""
+        group_numbers = group_of_place[places]
+        ends = np.bincount(group_numbers, minlength=group_count).cumsum()
+        return np.split(places[group_numbers.argsort(kind="stable")], ends[:-1])
 
-    numbers = result["point"].astype(np.int64)
-    places = divided(np.flatnonzero(meets))
+    finished = result["point"].astype(np.int64)
+    ranked_places = split_by_group(finished.searchsorted(points))
     groups = []
-    for first, chosen in zip(firsts, divided(numbers.searchsorted(points)), strict=True):
-        shared = {name: key.values[key.index[first]] for name, key in zip(per, bins, strict=True)}
-        groups.append(Group(shared, numbers[chosen].tolist()))
-    return groups, places
+    for first, places in zip(first_places, ranked_places, strict=True):
+        shared = [bins.values[bins.index[first]] for bins in bins_of_keys]
+        groups.append(Group(dict(zip(per, shared, strict=True)), finished[places].tolist()))
+    return groups, split_by_group(np.flatnonzero(meets))
+
+
+def _number_groups(bins_of_keys: Sequence[Bins]) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+    """Number the combinations of bins that occur, in ascending order.
+
+    Return the number of each place's combination, and the first place of each combination.
+    """
+    group_of_place = np.zeros_like(bins_of_keys[0].index)
+    for bins in bins_of_keys:
+        # Append this key's bin as a further digit, and then number the results without gaps.
+        combined = group_of_place * len(bins.values) + bins.index
+        _, first_places, group_of_place = np.unique(
+            combined, return_index=True, return_inverse=True
+        )
+    return group_of_place, first_places
 
 
 def _sampled_choices(result: SweepColumns, per: Sequence[str]) -> list[str]:
-    """Return a sample's first few configurable keys, beginning with a numeric timeout."""
-    drawn: dict[str, bool] = {}
+    """Return the first few configurable keys of a sample, or [] if none has sampled numbers.
+
+    Keys with sampled numbers come first, and among them the timeouts.
+    """
+    has_sampled_numbers: dict[str, bool] = {}
     for axis in result.spec.parts.axes:
         are_sampled = [is_sampled(column) for column in axis.columns]
-        if any(are_sampled):
-            drawn.update(zip(axis.keys, are_sampled, strict=True))
-    keys = [key for key in drawn if key not in per and not key.startswith(ENVIRONMENT)]
-    keys.sort(key=lambda key: (not drawn[key], not key.startswith("timeouts.")))
-    return keys[:_REGIONS_MAX] if keys and drawn[keys[0]] else []
+        if any(are_sampled):  # A sample may also draw keys with only a few values.
+            has_sampled_numbers.update(zip(axis.keys, are_sampled, strict=True))
+    keys = [
+        key for key in has_sampled_numbers if key not in per and not key.startswith(ENVIRONMENT)
+    ]
+    if not any(has_sampled_numbers[key] for key in keys):
+        return []
+    keys.sort(key=lambda key: (not has_sampled_numbers[key], not key.startswith("timeouts.")))
+    return keys[:_REGIONS_MAX]
 
 
-def _count_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
+def _add_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
+    """Give each group the number of other points whose interval overlaps that of its best point."""
     if not result.interval_of(by):
         return
-    numbers = result["point"]
-    values = result[by]
+    finished = result["point"]
     lows, highs = (result[end] for end in result.interval_of(by))
+    # Censored trials can leave a value unknown although its interval has a lower end.
+    has_value = ~np.isnan(result[by]) | ~np.isnan(lows)
     for group in groups:
-        if group.points:
-            places = numbers.searchsorted(group.points)
-            best = places[0]
-            is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
-            has_value = ~np.isnan(np.fmin(values[places], lows[places]))
-            group.alternatives = int((~is_apart & has_value)[1:].sum())
+        if not group.points:
+            continue
+        places = finished.searchsorted(group.points)
+        best, others = places[0], places[1:]
+        # An open end is nan, which sets no point apart.
+        is_apart = (lows[others] > highs[best]) | (highs[others] < lows[best])
+        group.alternatives = int((~is_apart & has_value[others]).sum())
 
 
 def _frontiers(
-    result: SweepColumns, groups: Sequence[list[int]], first: tuple[str, bool], second: str
+    result: SweepColumns, groups: Sequence[list[int]], by: str, second: str, *, largest: bool
 ) -> list[list[int]]:
-    """Return the non-dominated points of each group, sorted by the column in `first`.
+    """Return the points of each group that are not dominated in two columns, sorted by `by`.
 
     A point dominates another point if it is better in one column and at least as good in the other
     column. Points with a missing value, and points that never elect a leader, are omitted.
     """
-    by, largest = first
-    numbers = result["point"]
+    finished = result["point"]
     # Choose the signs so that smaller is better in both coordinates.
     x_sign = -1 if largest else 1
     y_sign = -1 if Metric.of(second).is_better_if_larger else 1
     xs = numeric_column(result, by) * x_sign
     ys = numeric_column(result, second, "frontier") * y_sign
-    ys[np.isin(numbers, list(result.without_election(second)))] = np.nan
+    ys[np.isin(finished, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []
     for points in groups:
-        places = numbers.searchsorted(points)
+        places = finished.searchsorted(points)
         located = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
         candidates = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
-        last = (math.inf, math.inf)
+        last_x = last_y = math.inf
         non_dominated = []
+        # As x rises, a point must improve on y, unless it ties with the last point in both.
         for x, y, point in sorted(candidates):
-            if y < last[1] or (x, y) == last:
-                last = x, y
+            if y < last_y or (x, y) == (last_x, last_y):
+                last_x, last_y = x, y
                 non_dominated.append(point)
         frontiers.append(non_dominated)
     return frontiers

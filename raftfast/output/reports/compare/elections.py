@@ -95,7 +95,16 @@ _ELECTION_TERMS = Terms()
 def _terms(sides: Sequence[Elections]) -> Terms:
     if not is_benchmark(sides):
         return _ELECTION_TERMS
-    return Terms("runs", "failed", "fails", "failed", "with a failure", *unit_of_times(sides))
+    unit, unit_ms = unit_of_times(sides)
+    return Terms(
+        rows="runs",
+        missing="failed",
+        fails="fails",
+        failed="failed",
+        without="with a failure",
+        unit=unit,
+        unit_ms=unit_ms,
+    )
 
 
 @dataclass(frozen=True)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from raftfast.comparisons.measurements.misfit import Explanation
     from raftfast.statistics.differences import Difference
 
+_CELL_WIDTH = 10
 _CSV_HEADER = (
     "quantile",
     "measured",
@@ -39,9 +40,9 @@ _CSV_HEADER = (
 
 def _verdict_clauses(fit: Fit) -> list[str]:
     """Return the verdict on the best scenario, as clauses."""
-    _, result, best = fit.fits[0]
+    best = fit.fits[0]
     goal = "write" if fit.column == "committed_ms" else "leader"
-    clauses = list(findings(best, result.scenario.stop.limit_ms, goal))
+    clauses = list(findings(best.comparison, best.result.scenario.stop.limit_ms, goal))
     if fit.explanation is not None:
         clauses.append(_explanation_text(fit.explanation))
     elif fit.write_ms:
@@ -60,37 +61,46 @@ def _verdict_clauses(fit: Fit) -> list[str]:
     return clauses
 
 
-def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
-    """Return the sections of `FitReport` for one file."""
-    (name, result, best), *others = fit.fits
-    medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, 10)
-    ranking = [
-        [name, median, f"{compared.statistic:.3f}", _p_value(compared)]
-        for (name, _, compared), median in zip(fit.fits, medians, strict=True)
-    ]
+def _headline(fit: Fit) -> Strong:
+    best, *others = fit.fits
     clauses = _verdict_clauses(fit)
     if others:
         # Keep the clause on elections without a leader first, because it matters most.
-        place = 1 if best.measured_without_leader else 0
-        clauses.insert(place, f"the best fit is {name}")
-    summary = ". ".join(text[:1].upper() + text[1:] for text in clauses)
-    first: list[Sequence[Item]] = [
-        [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
-        [
-            f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
-            f"{result.trials:,} trials, seed {result.seed}"
-        ],
-        [Strong(f"{summary}.")],
+        place = 1 if best.comparison.measured_without_leader else 0
+        clauses.insert(place, f"the best fit is {best.name}")
+    sentences = [f"{clause[:1].upper()}{clause[1:]}." for clause in clauses]
+    return Strong(" ".join(sentences))
+
+
+def _ranking(fit: Fit) -> list[Item]:
+    """Return a table of the scenarios from the best fit to the worst, if there are several."""
+    if len(fit.fits) == 1:
+        return []
+    medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, _CELL_WIDTH)
+    rows = [
+        [name, median, f"{compared.statistic:.3f}", _p_value(compared)]
+        for (name, _, compared), median in zip(fit.fits, medians, strict=True)
     ]
+    return [Table(["scenario", "median (ms)", "distance", "p"], rows)]
+
+
+def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
+    """Return the sections of `FitReport` for one file."""
+    name, result, best = fit.fits[0]
+    about = (
+        f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
+        f"{result.trials:,} trials, seed {result.seed}"
+    )
+    opening: list[Sequence[Item]] = [_ranking(fit), [about], [_headline(fit)]]
+    if not medium.is_terminal:
+        opening.reverse()  # An HTML report must begin with its headline.
     header = [CodeText(fit.column), "measured", "simulated", "difference", "95 % interval"]
+    quantiles = Table(header, [_quantile_row(row) for row in _estimable(best)])
     distance = (
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
         f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p_value(best)})."
     )
-    if not medium.is_terminal:
-        first.reverse()  # An HTML report must begin with its headline.
-    rows = [_quantile_row(row) for row in _estimable(best)]
-    return [*first, [Table(header, rows)], [distance]]
+    return [*opening, [quantiles], [distance]]
 
 
 def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
@@ -122,8 +132,8 @@ def _rows(fit: Fit) -> list[list[Any]]:
     and its p-value."""
     best = fit.fits[0].comparison
     rows = [_quantile_cells(quantile) for quantile in best.quantiles]
-    rows.append(["ks", *[None] * 6, best.statistic, None, None, best.p])
-    return rows
+    distance = {"quantile": "ks", "difference": best.statistic, "p": best.p}
+    return [*rows, [distance.get(column) for column in _CSV_HEADER]]
 
 
 def _quantile_cells(quantile: MeasuredQuantile) -> list[Any]:
@@ -166,8 +176,8 @@ class FitReport(Report):
                 sides[label] = times
         sizes = (f"{name}: {counted(side.sample.size, 'value')}" for name, side in sides.items())
         items = [item for section in self.document().sections for item in section]
-        first, *others = (item for item in items if isinstance(item, Strong))
-        title = "Measured and simulated elections" if others else first
+        headlines = [item for item in items if isinstance(item, Strong)]
+        title = headlines[0] if len(headlines) == 1 else "Measured and simulated elections"
         return draw_measured(sides, title, "; ".join(sizes), time=self.fits[0].column)
 
 
@@ -183,11 +193,12 @@ class ChangesReport(FitReport):
         for path, name, share in self.shares:
             measured = 100 * (share.value or 0)
             simulated = 100 * (share.reference or 0)
-            verb = "differ" if share.p < SIGNIFICANT else "do not differ"
+            verdict = "The fractions do not differ clearly."
+            if share.p < SIGNIFICANT:
+                verdict = "The fractions differ clearly."
             finding = Strong(
                 f"The fault cost the leadership in {measured:.0f} % of the rows of "
-                f"{path}, and in {simulated:.0f} % of the trials of {name}. The "
-                f"fractions {verb} clearly."
+                f"{path}, and in {simulated:.0f} % of the trials of {name}. {verdict}"
             )
             sections.append([finding])
         return Document([*sections, self.repeat(medium)])
@@ -209,7 +220,7 @@ def _p_value(compared: MeasuredComparison) -> str:
 
 def _quantile_row(row: MeasuredQuantile) -> list[str]:
     places = decimals([row.difference_ci95])
-    values = numbers([row.measured, row.simulated, row.difference], places, 10)
+    values = numbers([row.measured, row.simulated, row.difference], places, _CELL_WIDTH)
     return [CodeText(row.name), *values, between(row.difference_ci95, places)]
 
 
@@ -221,11 +232,11 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
             "simulation"
         )
-    median = fit.median
-    is_alike = fit.p >= SIGNIFICANT
+    passes_test = fit.p >= SIGNIFICANT
+    # A time limit can leave quantiles unknown. A fit is described by its median, and a misfit by
+    # all quantiles below the p99.
     *below_p99, _ = fit.quantiles
-    needed = [median] if is_alike else below_p99
-    low, high = median.difference_ci95
+    needed = [fit.median] if passes_test else below_p99
     if any(row.simulated is None for row in needed):
         cut = 100 * fit.simulated_without_leader / fit.simulated
         yield f"{cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"
@@ -235,39 +246,46 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             f"{late:.3g} % of the measured times are beyond stop.limit_ms, {limit_ms:g} ms: raise "
             "it first"
         )
-    elif is_alike and not fit.is_alike:
-        counts = zip(fit._outside_range, ("longer", "shorter"), strict=True)
-        outside = [
-            f"{count:,} of {fit.measured:,} {'is' if count == 1 else 'are'} far {way}"
-            for count, way in counts
-            if count
-        ]
-        yield (
-            f"the measured times differ from the simulation: {joined(outside)} than all "
-            f"{fit.simulated:,} simulated times"
-        )
-    elif is_alike:
-        text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
-        if fit.measured_without_leader:
-            text = "the other times do not differ clearly from the simulation"
-        if low is not None and high is not None:
-            text += f"; the medians probably differ by at most {number(max(-low, high))} ms"
-        yield text
+    elif fit.is_alike:
+        yield _agreement_text(fit)
+    elif passes_test:  # Only the times outside the simulated range rule out a fit.
+        yield _outliers_text(fit)
     else:
-        clear = [
-            row for row in _estimable(fit) if row.difference and excludes_zero(row.difference_ci95)
-        ]
-        text = "the measured times differ from the simulation"
-        if clear:
-            text += f": {joined([_shift_text(row) for row in clear])}"
-        yield text
+        yield _shifts_text(fit)
 
 
-def _shift_text(row: MeasuredQuantile) -> str:
-    name = "the median" if row.name == "p50" else row.name
-    by_ms = row.difference or 0.0
-    way = "longer" if by_ms > 0 else "shorter"
-    return f"{name} is {number(abs(by_ms))} ms {way}"
+def _agreement_text(fit: MeasuredComparison) -> str:
+    text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
+    if fit.measured_without_leader:
+        text = "the other times do not differ clearly from the simulation"
+    low, high = fit.median.difference_ci95
+    if low is None or high is None:
+        return text
+    return f"{text}; the medians probably differ by at most {number(max(-low, high))} ms"
+
+
+def _outliers_text(fit: MeasuredComparison) -> str:
+    outside = []
+    for count, way in ((fit.above_range, "longer"), (fit.below_range, "shorter")):
+        if count:
+            verb = "is" if count == 1 else "are"
+            outside.append(f"{count:,} of {fit.measured:,} {verb} far {way}")
+    return (
+        f"the measured times differ from the simulation: {joined(outside)} than all "
+        f"{fit.simulated:,} simulated times"
+    )
+
+
+def _shifts_text(fit: MeasuredComparison) -> str:
+    shifts = []
+    for row in _estimable(fit):
+        if row.difference and excludes_zero(row.difference_ci95):
+            name = "the median" if row.name == "p50" else row.name
+            way = "longer" if row.difference > 0 else "shorter"
+            shifts.append(f"{name} is {number(abs(row.difference))} ms {way}")
+    if not shifts:
+        return "the measured times differ from the simulation"
+    return f"the measured times differ from the simulation: {joined(shifts)}"
 
 
 def _condition(change: Explanation) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import compress
+from typing import NamedTuple
 
 from raftfast._util.wording import at_least, decimals, interval_text, joined, numbers
 from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
@@ -36,25 +37,34 @@ _WIDE_TERMINAL = 90
 _SMALL = 0.1
 """Below this percentage, two decimal places show fewer than two significant digits."""
 _PLACES_MAX = 8
+_REFERENCE = 0
+"""The index of the reference among the sides."""
+
+
+class _Clause(NamedTuple):
+    """The words for a verdict. Verdicts with the same opening share one clause."""
+
+    opening: str
+    template: str
+
 
 _THERE_IS = "there is"
 _THERE_ARE = "there are"
 _SUBJECTS = {"election_ms": "elections are", "committed_ms": "the first commit is"}
 _MEANS = {"mean": "{} on average", "restricted_mean": "{} on average (up to the time limit)"}
 _CLAUSES = {
-    "unavailable_ms.mean": (_THERE_IS, "{} unavailable time on average"),
-    "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time on average"),
-    "rate.availability": ("availability is", "{}"),
-    "rate.split_first_term": ("the first term ends without a leader", "{}"),
-    "messages.mean": (_THERE_ARE, "{} messages"),
-    "messages.restricted_mean": (_THERE_ARE, "{} messages"),
-    "lost_leases.mean": (_THERE_ARE, "{} lost leases"),
-    "leader_changes.mean": (_THERE_ARE, "{} leader changes"),
-    "campaigns.mean": (_THERE_ARE, "{} campaigns"),
-    "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns or pre-votes"),
-    "rate.censored": ("trials reach the time limit", "{}"),
+    "unavailable_ms.mean": _Clause(_THERE_IS, "{} unavailable time on average"),
+    "unavailable_ms.restricted_mean": _Clause(_THERE_IS, "{} unavailable time on average"),
+    "rate.availability": _Clause("availability is", "{}"),
+    "rate.split_first_term": _Clause("the first term ends without a leader", "{}"),
+    "messages.mean": _Clause(_THERE_ARE, "{} messages"),
+    "messages.restricted_mean": _Clause(_THERE_ARE, "{} messages"),
+    "lost_leases.mean": _Clause(_THERE_ARE, "{} lost leases"),
+    "leader_changes.mean": _Clause(_THERE_ARE, "{} leader changes"),
+    "campaigns.mean": _Clause(_THERE_ARE, "{} campaigns"),
+    "needless_campaigns.mean": _Clause(_THERE_ARE, "{} needless campaigns or pre-votes"),
+    "rate.censored": _Clause("trials reach the time limit", "{}"),
 }
-"""For each main metric, the opening words of its clause and a template for its verdict."""
 
 _NAMES = {
     "election_ms": "election time",
@@ -79,10 +89,10 @@ def value(metric: str, number: float | None, least: float | None = None) -> str:
         return "-"
     if is_rate(metric):
         # For an availability such as 99.995 %, count the significant digits in the missing 0.005 %.
-        rest = 100 * (1 - number if metric == "rate.availability" else number)
+        significant = 100 * (1 - number if metric == "rate.availability" else number)
         places = 2
-        if rest != 0 and rest < _SMALL:
-            places_needed = 1 - math.floor(math.log10(abs(rest)))
+        if significant != 0 and significant < _SMALL:
+            places_needed = 1 - math.floor(math.log10(abs(significant)))
             places = min(max(2, places_needed), _PLACES_MAX)
         return f"{100 * number:.{places}f}"
     return f"{number:.1f}" if Metric.of(metric).is_time else f"{number:.2f}"
@@ -107,7 +117,7 @@ def p_value(row: Comparison) -> str:
     if p > 0.995:
         return "1"
     places = 2 if p >= 0.1 else 3
-    return f"{p:.{places}f}"[1:]
+    return f"{p:.{places}f}".removeprefix("0")
 
 
 def need_correction_note(rows: Iterable[Comparison]) -> bool:
@@ -178,36 +188,33 @@ def details(
     if has_p:
         header.append("p")
     header.append("" if medium.is_terminal else "verdict")
-    return Table(header, cells, (0, -1), 1, is_prose=True)
+    return Table(header, cells, left=(0, -1), gap=1, is_prose=True)
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
     """Return the clauses on the primary metric, whatever its verdict, and then the others."""
-    first = [row for row in rows if Metric.of(row.metric).column == main_time]
+    primary = [row for row in rows if Metric.of(row.metric).column == main_time]
     verdicts_differ = len({row.verdict for row in rows}) > 1
-    if verdicts_differ and all(row.verdict in ("same", "undecided") for row in first):
-        others = [row for row in rows if row not in first]
-        return _clauses(first, band, main_time) + _clauses(others, band, main_time)
+    if verdicts_differ and all(row.verdict in ("same", "undecided") for row in primary):
+        # `_clauses` begins with the clear differences, which would displace the primary metric.
+        others = [row for row in rows if row not in primary]
+        return _clauses(primary, band, main_time) + _clauses(others, band, main_time)
     return _clauses(rows, band, main_time)
 
 
 def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[str]:
     """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
-    main = {row.metric: row for row in rows}
+    unique = {row.metric: row for row in rows}.values()
     phrases: dict[str, list[str]] = {}
-    for metric, row in main.items():
+    for row in unique:
         if row.verdict in ("lower", "higher"):
-            start, phrase = _clause(metric, main_time)
-            phrase = phrase.format(row.words)
-            if row._shown_words == NEVER_OBSERVED:
-                start = _THERE_IS if Metric.of(metric).is_time else _THERE_ARE
-                phrase = f"no {listed([metric]).partition(' (')[0]}"
-            phrases.setdefault(start, []).append(phrase)
-    clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
-    same = [metric for metric, row in main.items() if row.verdict == "same"]
-    zero = [metric for metric in same if main[metric].reference == 0]
-    close = [metric for metric in same if metric not in zero]
-    undecided = [metric for metric, row in main.items() if row.verdict == "undecided"]
+            clause = _clause(row, main_time)
+            phrases.setdefault(clause.opening, []).append(clause.template.format(row.words))
+    clauses = [f"{opening} {joined(parts)}" for opening, parts in phrases.items()]
+    same = [row for row in unique if row.verdict == "same"]
+    zero = [row.metric for row in same if row.reference == 0]
+    close = [row.metric for row in same if row.reference != 0]
+    undecided = [row.metric for row in unique if row.verdict == "undecided"]
     if zero:
         clauses.append(f"both sides have 0 for {listed(zero, in_prose=True)}")
     if close:
@@ -218,45 +225,53 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
     return clauses
 
 
-def _clause(metric: str, main_time: str) -> tuple[str, ...]:
-    named = Metric.of(metric)
-    if named.over_ms is not None or named.winner is not None:
-        return f"{listed([metric])} occur", "{}"
-    if named.column in _SUBJECTS and (named.quantile or named.statistic in _MEANS):
-        subject = (
-            "the first election is" if main_time == "unavailable_ms" else _SUBJECTS[named.column]
-        )
-        return subject, _MEANS.get(named.statistic, f"{{}} at {named.statistic}")
-    return _CLAUSES.get(metric, (f"the verdict on {metric} is", '"{}"'))
+def _clause(row: Comparison, main_time: str) -> _Clause:
+    """Return the words for a clear difference."""
+    metric = Metric.of(row.metric)
+    if row._shown_words == NEVER_OBSERVED:
+        return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
+    if metric.over_ms is not None or metric.winner is not None:
+        return _Clause(f"{_noun(metric)} occur", "{}")
+    if metric.column in _SUBJECTS and (metric.quantile or metric.statistic in _MEANS):
+        subject = _SUBJECTS[metric.column]
+        if main_time == "unavailable_ms":  # Such a trial can have several elections.
+            subject = "the first election is"
+        return _Clause(subject, _MEANS.get(metric.statistic, f"{{}} at {metric.statistic}"))
+    return _CLAUSES.get(row.metric, _Clause(f"the verdict on {row.metric} is", '"{}"'))
+
+
+def _noun(metric: Metric) -> str:
+    """Return what a metric measures, such as "election time" or "elections over 3 s"."""
+    if metric.over_ms is not None:
+        what = "elections" if metric.column == "election_ms" else f"trials with {metric.column}"
+        return f"{what} over {deadline(metric.over_ms)}"
+    if metric.winner is not None:
+        return f"wins of server {metric.winner}"
+    name = metric.statistic if metric.column == RATE else metric.column
+    return _NAMES.get(name, name)
 
 
 def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool = False) -> str:
     """List metrics by their readable names, as in "election time (mean, p99) and messages"."""
-    statistics: dict[str, list[str]] = {}
-    times = {_NAMES[column] for column in _NAMED_TIMES}
-    for metric in metrics:
-        named = Metric.of(metric)
-        column = named.column
-        statistic = named.statistic
-        if named.over_ms is not None:
-            what = "elections" if column == "election_ms" else f"trials with {column}"
-            statistics[f"{what} over {deadline(named.over_ms)}"] = []
-        elif named.winner is not None:
-            statistics[f"wins of server {named.winner}"] = []
-        elif column == RATE:
-            statistics[_NAMES.get(statistic, statistic)] = []
-        else:
-            label = statistic.replace("_", " ")
-            statistics.setdefault(_NAMES.get(column, column), []).append(label)
-    names = []
-    for name, chosen in statistics.items():
-        if not any(chosen) or (chosen == ["mean"] and name not in times):
-            names.append(name)
-        elif in_prose and name in times and len(chosen) == 1:
-            names.append(f"the {chosen[0]} {name}")
-        else:
-            names.append(f"{name} ({', '.join(chosen)})")
+    by_noun: dict[str, list[Metric]] = {}
+    for metric in map(Metric.of, metrics):
+        by_noun.setdefault(_noun(metric), []).append(metric)
+    names = [_with_statistics(noun, group, in_prose=in_prose) for noun, group in by_noun.items()]
     return joined(names, conjunction)
+
+
+def _with_statistics(noun: str, metrics: Sequence[Metric], *, in_prose: bool) -> str:
+    """Return a noun with the statistics of its metrics, unless the noun already implies them."""
+    first = metrics[0]
+    if first.column == RATE or first.over_ms is not None or first.winner is not None:
+        return noun
+    statistics = [metric.statistic.replace("_", " ") for metric in metrics]
+    is_named_time = first.column in _NAMED_TIMES
+    if not any(statistics) or (statistics == ["mean"] and not is_named_time):
+        return noun
+    if in_prose and is_named_time and len(statistics) == 1:
+        return f"the {statistics[0]} {noun}"
+    return f"{noun} ({', '.join(statistics)})"
 
 
 def deadline(ms: float) -> str:
@@ -266,6 +281,9 @@ def deadline(ms: float) -> str:
 
 class MetricColumn:
     """The values of one metric. Each list has an entry for each side, the reference first.
+
+    `rows` compares each other side with the reference. `direct_ties` says which sides tie with the
+    best side in a direct test, if there was one. `is_first` is true for the first column.
 
     Attributes:
         values: The values, with None for an unknown value, such as the mean of censored trials.
@@ -330,7 +348,8 @@ class MetricColumn:
     def _shown_marks(self) -> list[str]:
         """Give equal values the same mark. A later column gets none if most sides have one."""
         marked = sum(mark != "" for mark in self.marks)
-        if not self._is_first and 2 * marked > len(self.marks) + 1:
+        half = math.ceil(len(self.marks) / 2)
+        if not self._is_first and marked > half:
             return [""] * len(self.marks)
         lowest = min(self.costs)
         marks_and_costs = zip(self.marks, self.costs, strict=True)
@@ -394,6 +413,7 @@ class SideTable:
         """Return up to two sentences on the best sides, beginning with the first metric."""
         if not self.metrics:  # Metrics such as election_ms.faster have no value for a single side.
             return Finding("These metrics name no winner. The CSV has their value for each pair.")
+        # `best` follows the order of the columns, so a winner of the first metric comes first.
         sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
         first_metric = self.metrics[0]
         first_column = self.columns[first_metric]
@@ -440,37 +460,44 @@ def _superlatives(metrics: Sequence[str]) -> str:
 
 def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
-    ties = [tie and cost < math.inf for tie, cost in zip(ties, costs, strict=True)]
-    known = sum(cost < math.inf for cost in costs)
-    all_tie = known > 1 and sum(ties) == known
-    if all_tie or not any(ties):
-        return [""] * len(costs)
-    marks = [MAYBE if tie else "" for tie in ties]
+    eligible = [side for side, cost in enumerate(costs) if cost < math.inf]
+    tied = [side for side in eligible if ties[side]]
+    marks = [""] * len(costs)
+    all_tie = len(eligible) > 1 and tied == eligible
+    if all_tie or not tied:
+        return marks
+    for side in tied:
+        marks[side] = MAYBE
     marks[costs.index(min(costs))] = BEST
     return marks
 
 
 def _may_be_best(
-    rows: Sequence[Comparison | None], costs: Sequence[float], ties: Sequence[bool] | None
+    rows: Sequence[Comparison | None], costs: Sequence[float], direct_ties: Sequence[bool] | None
 ) -> list[bool]:
-    """Return which sides may be as good as the best. `ties` holds the direct tests, if any.
+    """Return which sides may be as good as the best.
 
-    A side always ties if the table shows no difference between it and the best side.
+    The direct tests decide, but the marks must not contradict the table: a side also ties if the
+    table shows no difference between it and the best side.
     """
-    best = costs.index(min(costs))
     sides = range(len(costs))
-    # Side 0 is the reference, and the table compares every other side only with the reference.
-    is_compared = [0 in (side, best) for side in sides]
-    is_inconclusive = [True]
+    best = costs.index(min(costs))
+    # Whether the table shows no difference between each side and the reference.
+    is_like_reference = [True]
     for row in rows:
-        is_inconclusive.append(row.verdict in ("same", "undecided") if row else not ties)
-    if not ties:
-        ties = [side == best or not is_compared[side] for side in sides]
-    worse = [side for side in sides if is_compared[side] and not ties[side]]
-    uncertain = [costs[side] for side in worse if is_inconclusive[max(side, best)]]
-    if uncertain and any(row and Metric.of(row.metric).quantile for row in rows):
+        is_like_reference.append(row.verdict in ("same", "undecided") if row else not direct_ties)
+    # The table compares sides only with the reference, so this may lack some sides.
+    is_like_best = {_REFERENCE: is_like_reference[best]}
+    if best == _REFERENCE:
+        is_like_best = dict(enumerate(is_like_reference))
+
+    # Without direct tests, only the table can rule a side out.
+    ties = direct_ties or [side == best or side not in is_like_best for side in sides]
+    tied_by_table = [side for side, is_like in is_like_best.items() if is_like and not ties[side]]
+    if tied_by_table and any(row and Metric.of(row.metric).quantile for row in rows):
         # A thin tail limits the p-value however large the gap is, so no side can be singled out.
         return [True] * len(costs)
-    tied = set(compress(costs, ties))
-    highest_uncertain = max(uncertain, default=-math.inf)
-    return [cost in tied or cost <= highest_uncertain for cost in costs]
+    # A side also ties if it costs the same as a tied side, or less than one that the table ties.
+    tied_costs = set(compress(costs, ties))
+    highest_cost = max((costs[side] for side in tied_by_table), default=-math.inf)
+    return [cost in tied_costs or cost <= highest_cost for cost in costs]

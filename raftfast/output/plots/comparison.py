@@ -39,6 +39,16 @@ _METRICS_MAX = 6
 _VALUES_MAX = 20
 _LABEL_MAX = 24
 _COLUMNS = 2
+_VECTOR_DOTS_MAX = 2000
+"""More dots are drawn as a bitmap."""
+_PANELS_MAX = 5
+_INTERVALS_MAX = 30
+"""The largest number of intervals in all panels beside the distributions."""
+_NAME_MAX = 21
+"""The longest name of a side in the title or the axis label of such a panel."""
+_LEGEND_CHARACTERS = 100
+_LEGEND_COLUMNS_MAX = 4
+_RUNNING_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
 
 
 def draw_differences(
@@ -52,15 +62,13 @@ def draw_differences(
 ) -> None:
     """Draw each row's difference from the reference, from top to bottom.
 
-    `dots` are the individual differences behind the averages, each with its row index.
+    `styles` has the number of each row's line style. `dots` are the individual differences behind
+    the averages, each with its row index. `margin` is a fraction of the range of the differences.
     """
     factor = 100.0 if is_rate(metric) else 1.0
-    scaled = []
-    for row in rows:
-        amounts = (row.difference, *row.shown_ci95) if row else ()
-        scaled.append([None if amount is None else factor * amount for amount in amounts])
+    differences = {i: _scaled_difference(row, factor) for i, row in enumerate(rows) if row}
     extent = [0.0]
-    for difference in scaled:
+    for difference in differences.values():
         extent += [amount for amount in difference if amount is not None]
     extent += (factor * dot for _, dot in dots)
     space = margin * (max(extent) - min(extent)) or 1.0
@@ -73,19 +81,28 @@ def draw_differences(
         title += f"\nunknown for {counted(missing, 'side')}"
     axes.set_title(title)
     if dots:
-        y, x = np.array(dots).T
+        row_indices, amounts = np.array(dots).T
         axes.scatter(
-            factor * x, y + 0.25, 6, FAINT, alpha=0.4, linewidths=0, rasterized=len(x) > 2000
+            x=factor * amounts,
+            y=row_indices + 0.25,  # just below the interval
+            s=6,
+            c=FAINT,
+            alpha=0.4,
+            linewidths=0,
+            rasterized=len(dots) > _VECTOR_DOTS_MAX,
         )
-    for i, (name, difference) in enumerate(zip(names, scaled, strict=True)):
-        if not difference:
-            continue
-        middle, low, high = difference
-        if middle is not None:
-            value, *ends = ("?" if amount is None else number(amount) for amount in difference)
-            text = f"{name}\ndifference {value}\n95 % interval {' to '.join(ends)}"
-            explain(axes, [middle], [i], [text])
-        draw_interval(axes, i, middle, (low, high), **line_style(styles[i]))
+    for i, (value, low, high) in differences.items():
+        if value is not None:
+            interval = " to ".join("?" if end is None else number(end) for end in (low, high))
+            tooltip = f"{names[i]}\ndifference {number(value)}\n95 % interval {interval}"
+            explain(axes, [value], [i], [tooltip])
+        draw_interval(axes, i, value, (low, high), **line_style(styles[i]))
+
+
+def _scaled_difference(row: Comparison, factor: float) -> list[float | None]:
+    """Return a row's difference, and the two ends of its interval."""
+    amounts = (row.difference, *row.shown_ci95)
+    return [None if amount is None else factor * amount for amount in amounts]
 
 
 @style()
@@ -110,15 +127,16 @@ def draw_effects(
         facts += "; dots: each group of points"
     if len(means) > _VALUES_MAX:
         facts += f"; only the first {_VALUES_MAX} values"
-    lines = math.ceil(len(metrics) / _COLUMNS) or 1
-    figure = new_figure(title, facts, 1.3 + lines * (0.75 + 0.3 * len(shown)))
-    panels = new_panels(figure, lines, _COLUMNS, squeeze=False, sharey=True)
+    panel_rows = math.ceil(len(metrics) / _COLUMNS) or 1
+    panel_height_in = 0.75 + 0.3 * len(shown)
+    figure = new_figure(title, facts, height_in=1.3 + panel_rows * panel_height_in)
+    panels = new_panels(figure, panel_rows, _COLUMNS, squeeze=False, sharey=True)
     for axes in panels.flat[len(metrics) :]:
         axes.set_visible(False)
     names = shorten_all([label(pair.name) for pair in shown], _LABEL_MAX)
     for axes, metric in zip(panels.flat, metrics, strict=False):
         dots = _group_differences(compared.pairs, shown, metric) if has_groups else []
-        draw_differences(axes, metric, rows[metric], names, [0] * len(names), dots)
+        draw_differences(axes, metric, rows[metric], names, styles=[0] * len(names), dots=dots)
         axes.set_yticks(range(len(shown)), names)
     return figure
 
@@ -135,13 +153,6 @@ def _group_differences(
     return dots
 
 
-_PANELS_MAX = 5
-_REFERENCE_MAX = 21
-_ROWS_MAX = 30
-_LINE_CHARACTERS = 100
-_RUNNING_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
-
-
 def draw_in_rows(
     compared: Compared,
     estimates: Mapping[str, Mapping[str, Estimate]],
@@ -155,12 +166,12 @@ def draw_in_rows(
 ) -> Figure:
     """Draw a row for each side, in the order of `estimates`, and a panel for each metric."""
     results: dict[Row, Result] = {}
-    for name, by_name in estimates.items():
+    for name, side_estimates in estimates.items():
         result = compared[name]
         strategy = result.scenario.strategy
         row = Row(
             label(name),
-            by_name,
+            side_estimates,
             is_reference=name == compared.reference,
             remark="no leader" if result.censored == result.trials else "",
             is_custom=strategy is not None and strategy not in all_strategies(),
@@ -203,54 +214,72 @@ def draw_comparison(
 
     `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
     """
-    results = [side.result for side in compared.sides if side.result is not None]
-    pairs = compared.pairs
-    rows = by_metric(pair.rows for pair in pairs)
-    shown = by_metric(map(compared.shown_rows, pairs))
-    metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
-    # Put the noisiest metric last.
-    metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
-    metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
-    names = shorten_all([label(side.name) for side in compared.sides], _LINE_CHARACTERS)
+    metrics = _panel_metrics(compared)
+    names = shorten_all([label(side.name) for side in compared.sides], _LEGEND_CHARACTERS)
+    entry_characters = max(map(len, names)) + 8
+    legend_columns = max(1, min(_LEGEND_COLUMNS_MAX, _LEGEND_CHARACTERS // entry_characters))
+    legend_height_in = 0.2 * len(names) / legend_columns
+    panel_height_in = 0.75 + 0.12 * len(compared.pairs)
+    height_in = 1.6 + legend_height_in + max(3.2, len(metrics) * panel_height_in)
+    figure = new_figure(title, f"{facts}; with 95 % intervals", height_in)
 
-    columns = max(1, min(4, _LINE_CHARACTERS // (max(map(len, names)) + 8)))
-    below_in = max(3.2, len(metrics) * (0.75 + 0.12 * len(pairs)))
-    figure = new_figure(
-        title, f"{facts}; with 95 % intervals", 1.6 + 0.2 * len(names) / columns + below_in
-    )
+    # The first row of the grid only anchors the legend. Below it, the curves are on the left, and
+    # a panel for each metric is on the right.
     heights = [0.01] + [1] * max(1, len(metrics))
     grid = new_grid(figure, len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
-    axes = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
-    samples = [column_sample(result, compared.main_time) for result in results]
-    set_axes(axes, samples, results)
-    for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
-        # The reference curve is thicker, so that it stays visible under an identical curve.
-        how = {**line_style(i), "linewidth": 1.6 if i else 3.2, "label": name}
-        draw_curve(axes, sample, shade=0.5 / (1 + len(names)), **how)
-    mark_limits(axes, samples)
-    for k, metric in enumerate(metrics):
-        beside = figure.add_subplot(grid[k + 1, 1])
-        row = rows[metric]
-        draw_differences(beside, metric, row, names[1:], range(1, len(names)), margin=0.08)
-        beside.set_yticks([])
-        beside.spines.left.set_visible(False)
-        if len(row) == 1 and row[0] is not None and row[0].verdict in ("lower", "higher"):
-            words = row[0]._shown_words
-            if words == NEVER_OBSERVED:
-                words += f" with {shorten(names[1], _REFERENCE_MAX)}"
-            beside.set_title(f"{beside.get_title('left')}:\n{words}")
+    curves = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
+    _draw_distributions(curves, compared, names)
+    reference, *others = names
+    rows = by_metric(pair.rows for pair in compared.pairs)
+    for grid_row, metric in enumerate(metrics, 1):
+        panel = figure.add_subplot(grid[grid_row, 1])
+        _draw_panel(panel, metric, rows[metric], others)
         if metric == metrics[-1]:
-            reference = names[0] if len(names[0]) <= _REFERENCE_MAX else "the first curve"
-            beside.set_xlabel(f"difference from {reference}")
+            short_reference = reference if len(reference) <= _NAME_MAX else "the first curve"
+            panel.set_xlabel(f"difference from {short_reference}")
 
     above = figure.add_subplot(grid[0, :])
     above.axis("off")
     above.legend(
-        *axes.get_legend_handles_labels(),
+        *curves.get_legend_handles_labels(),
         loc="lower left",
-        ncols=columns,
+        ncols=legend_columns,
         fontsize=9,
         borderaxespad=0,
         borderpad=0,
     )
     return figure
+
+
+def _panel_metrics(compared: Compared) -> list[str]:
+    shown = by_metric(map(compared.shown_rows, compared.pairs))
+    metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
+    # Put the noisiest metric last.
+    metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
+    return metrics[: min(_PANELS_MAX, _INTERVALS_MAX // len(compared.pairs))]
+
+
+def _draw_distributions(axes: Axes, compared: Compared, names: Sequence[str]) -> None:
+    results = [side.result for side in compared.sides if side.result is not None]
+    samples = [column_sample(result, compared.main_time) for result in results]
+    set_axes(axes, samples, results)
+    for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
+        # The reference curve is thicker, so that it stays visible under an identical curve.
+        look = {**line_style(i), "linewidth": 3.2 if i == 0 else 1.6, "label": name}
+        draw_curve(axes, sample, shade=0.5 / (1 + len(names)), **look)
+    mark_limits(axes, samples)
+
+
+def _draw_panel(
+    axes: Axes, metric: str, rows: Sequence[Comparison | None], names: Sequence[str]
+) -> None:
+    """Draw the differences in the styles of their curves. A single side also gets its verdict."""
+    draw_differences(axes, metric, rows, names, styles=range(1, len(names) + 1), margin=0.08)
+    axes.set_yticks([])
+    axes.spines.left.set_visible(False)
+    only_row = rows[0] if len(rows) == 1 else None
+    if only_row and only_row.verdict in ("lower", "higher"):
+        words = only_row._shown_words
+        if words == NEVER_OBSERVED:
+            words += f" with {shorten(names[0], _NAME_MAX)}"
+        axes.set_title(f"{axes.get_title('left')}:\n{words}")

@@ -97,14 +97,19 @@ class SideTables:
 
         `places` has the column of each metric without a verdict.
         """
-        kept = {_SPLIT_VOTES, *self._worsened_metrics([*compared, *places])}
+        worsened = self._worsened_metrics([*compared, *places])
+        weaknesses = self._weaknesses_of_reference(list(places))
+        kept = {_SPLIT_VOTES, *worsened, *weaknesses}
         main = self._summary.sides(self._pairs, only_main=True)
         for won in main.best.values():  # The headline names these metrics.
             kept.update(won)
         optional = [metric for metric in reversed(list(places)) if metric not in kept]
         minor = [places[metric] for metric in optional if not _is_essential(metric)]
         essential = [places[metric] for metric in optional if _is_essential(metric)]
-        return [*minor, *interval_places, *essential]
+        spare = [*minor, *interval_places, *essential]
+        if weaknesses:  # A winner's weakness matters more than another side's minor weakness.
+            spare += [place for metric, place in places.items() if not _is_essential(metric)]
+        return spare
 
     def _worsened_metrics(self, ordered: Sequence[str]) -> set[str]:
         """Return the first metric of each measurement in which some side is clearly worse.
@@ -119,6 +124,17 @@ class SideTables:
                     first_by_measurement.setdefault(_measurement(metric), metric)
             worsened.update(first_by_measurement.values())
         return worsened
+
+    def _weaknesses_of_reference(self, others: Sequence[str]) -> list[str]:
+        """If the reference may win, return the essential metrics in which it is clearly beaten.
+
+        `_worsened_metrics` covers the weaknesses of any other winner.
+        """
+        reference_mark, *_ = self._sides.columns[self._sides.metrics[0]].marks
+        if not reference_mark:
+            return []
+        essential = filter(_is_essential, others)
+        return [name for name in essential if any(_is_better(pair, name) for pair in self._pairs)]
 
     def _names(self) -> list[Column]:
         """Return a column for each varied key, or else one column of names."""
@@ -211,6 +227,13 @@ def _is_worse(pair: PairwiseResult, metric: str) -> bool:
         return False
     row = _metric_row(pair, metric)
     return row is not None and metrics.is_worse(row)
+
+
+def _is_better(pair: PairwiseResult, metric: str) -> bool:
+    row = _metric_row(pair, metric)
+    if row is None or not pair.have_leaders[1]:
+        return False
+    return row.verdict in ("lower", "higher") and not metrics.is_worse(row)
 
 
 def _measurement(metric: str) -> str:

@@ -24,6 +24,10 @@ if TYPE_CHECKING:
 _UNSURE = "~"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
+_HEADINGS = ("average", "95 % interval", "best", "worst")
+"""The headings after the first column, which names the keys."""
+_TEXT_COLUMNS = (0, 3, 4)  # The key, and its best and worst value.
+
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
 _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 
@@ -73,21 +77,29 @@ def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Seque
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
-    header, *rows = _relative_rows(ranking) if _is_relative(ranking) else _rows(ranking)
-    last = len(header) - 1
-    width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
-    gap = 2 if width + 2 * last <= WIDTH else 1
-    table = Table(header, rows, (0, last - 1, last), gap=gap)
-    return [[Strong(largest_effect(ranking))], [table], _notes(ranking, suggested)]
+    return [[Strong(largest_effect(ranking))], [_table(ranking)], _notes(ranking, suggested)]
+
+
+def _table(ranking: Importance) -> Table:
+    header, *rows = _ratio_rows(ranking) if _is_relative(ranking) else _difference_rows(ranking)
+    cells_width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
+    gaps = len(header) - 1
+    gap = 2 if cells_width + 2 * gaps <= WIDTH else 1
+    return Table(header, rows, left=_TEXT_COLUMNS, gap=gap)
 
 
 def has_intervals(ranking: Importance) -> bool:
     return any(effect.ci95 != (None, None) for effect in ranking.effects)
 
 
+def _measured(ranking: Importance) -> list[Effect]:
+    """Return the effects that can be told apart from those of other keys, the largest first."""
+    return [effect for effect in ranking.effects if effect.difference is not None]
+
+
 def _clearest_effect(ranking: Importance) -> Effect | None:
     """Return the largest effect that is clearly not due to chance."""
-    measured = [effect for effect in ranking.effects if effect.difference is not None]
+    measured = _measured(ranking)
     if has_intervals(ranking):
         measured = [effect for effect in measured if effect.ci95[0] is not None]
     top = next((effect for effect in measured if not _may_be_chance(effect)), None)
@@ -99,17 +111,17 @@ def largest_effect(ranking: Importance) -> str:
     top = _clearest_effect(ranking)
     if top is None:
         return f"No key has a clear effect on {ranking.by}."
-    first = next(effect for effect in ranking.effects if effect.difference is not None)
-    how = "has the largest effect" if top is first else "has a clear effect"
     subject = _names(top.best)
     if list(top.best) == [ELECTION_TIMEOUT]:
         subject = "The election timeout"
-    return f"{subject} {how} on {ranking.by}."
+    if top is _measured(ranking)[0]:
+        return f"{subject} has the largest effect on {ranking.by}."
+    return f"{subject} has a clear effect on {ranking.by}."
 
 
 def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
-    """Return sentences on the negligible keys, the strongest interaction and the omitted points."""
-    measured = [effect for effect in ranking.effects if effect.difference is not None]
+    """Return sentences on the negligible keys, the strongest interaction and the limitations."""
+    measured = _measured(ranking)
     notes = []
     top = _clearest_effect(ranking)
     negligible = [
@@ -131,10 +143,15 @@ def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
         notes.append(
             f"{_UNSURE} marks averages that may be due to chance, or hide opposite effects."
         )
-    notes += [
+    return [*notes, *_limitations(ranking)]
+
+
+def _limitations(ranking: Importance) -> list[str]:
+    """Return sentences on the effects, intervals and points that the analysis lacks."""
+    notes = [
         f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
     ]
-    if measured and not has_intervals(ranking):
+    if _measured(ranking) and not has_intervals(ranking):
         why = "trials reached the time limit" if ranking.limited else "there are too few trials"
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
     if ranking.limited:
@@ -153,7 +170,12 @@ def _is_relative(ranking: Importance) -> bool:
 
 
 def _may_be_chance(effect: Effect) -> bool:
-    return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
+    """Return whether the interval reaches down to no effect: a ratio of 1, or a difference of 0."""
+    if effect.relative:
+        lowest_ratio, _ = effect.relative.ci95
+        return lowest_ratio == 1
+    lowest_difference, _ = effect.ci95
+    return lowest_difference == 0
 
 
 def _best_and_worst(effect: Effect) -> list[str]:
@@ -175,9 +197,9 @@ def _ratio(ratio: float) -> str:
     return f"{ratio:.1f} times" if ratio >= _DOUBLE else f"{signed(100 * (ratio - 1), 1)} %"
 
 
-def _relative_rows(ranking: Importance) -> list[list[str]]:
+def _ratio_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects on a time metric as ratios."""
-    rows = [["", "average", "95 % interval", "best", "worst"]]
+    rows = [["", *_HEADINGS]]
     for effect in ranking.effects:
         cells = ["?", "", "", ""]
         relative = effect.relative
@@ -213,7 +235,7 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
     )
 
 
-def _rows(ranking: Importance) -> list[list[str]]:
+def _difference_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects as differences."""
     factor, unit = (100, " points") if is_rate(ranking.by) else (1, "")
     intervals = []
@@ -221,7 +243,7 @@ def _rows(ranking: Importance) -> list[list[str]]:
         intervals.append([None if end is None else factor * end for end in effect.ci95])
     places = decimals(intervals, least=0)
     unit_heading = "in ms" if Metric.of(ranking.by).is_time else ""
-    rows = [[unit_heading, "average", "95 % interval", "best", "worst"]]
+    rows = [[unit_heading, *_HEADINGS]]
     for effect, bounds in zip(ranking.effects, intervals, strict=True):
         average = "?"
         if effect.difference is not None:
@@ -234,12 +256,12 @@ def _rows(ranking: Importance) -> list[list[str]]:
 def _marked_name(effect: Effect) -> str:
     mark = _UNSURE if _may_be_chance(effect) else ""
     label = "+".join(map(key_label, effect.best))
-    is_typed = label == _names(effect.best)
-    return CodeText(mark + label) if is_typed else mark + label
+    is_key_name = label == _names(effect.best)  # A label such as "election timeout" is not.
+    return CodeText(mark + label) if is_key_name else mark + label
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """Return the short name of a key, or of several keys that vary together."""
+    """Name the keys of these values. There are several if they only vary together."""
     return "+".join(map(short_name, values))
 
 

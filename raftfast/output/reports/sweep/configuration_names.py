@@ -17,7 +17,7 @@ from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
 from raftfast.sweeps.analysis.decision.configurations import is_condition
-from raftfast.sweeps.analysis.decision.limits import Limit
+from raftfast.sweeps.analysis.decision.limits import Estimates, Limit
 from raftfast.sweeps.analysis.decision.problems import WorstProblem
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .point_cells import text, value_texts
@@ -142,6 +142,12 @@ class ConfigurationNames:
         values = self.recommendation.condition_of(found.point)
         condition = condition_text({key: values[key] for key in self.conditions})
         return f"{'under' if self.are_faults else 'at'} {condition}, {text}"
+
+
+def clearly_differs(estimates: Estimates, row: int, condition: int) -> Bools:
+    """Return the conditions in which a row's interval lies outside its interval in `condition`."""
+    lows, highs = estimates.low[row], estimates.high[row]
+    return np.asarray((highs < lows[condition]) | (lows > highs[condition]))
 
 
 def assignments(values: Mapping[str, Any]) -> str:

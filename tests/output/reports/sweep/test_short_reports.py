@@ -88,6 +88,16 @@ def test_a_sweep_without_stalls_states_its_assumption(folder, line):
 
 @needs_sweeps
 @pytest.mark.slow
+@pytest.mark.follows("`sweep --stalls`")
+def test_given_stalls_replace_the_assumption(tmp_path, rough_rates):
+    line = "sweep etcd -L election-timeout=1000,2000 -n 200 -j 1"
+    assert ASSUMED in printed(tmp_path, line)
+    text = printed(tmp_path, f"{line} {STALLS}")
+    assert "stability assumes" not in text and CRASHES in text
+
+
+@needs_sweeps
+@pytest.mark.slow
 def test_a_rejected_row_says_why_and_slower_has_a_heading(folder):
     text = printed(folder, "top stalls.db")
     assert re.search(r"x 1000 (\S+) \d+ \d+ \1 needless elections a month", text)

@@ -168,3 +168,13 @@ def test_the_subtitle_has_the_assumptions_and_the_keys_that_are_held():
 def test_many_worse_metrics_still_fit_into_one_table(line):
     lines = command("compare", *line.split(), "-j1").stdout.splitlines()
     assert sum(line.startswith(("off  false", "uniform   ")) for line in lines) == 1
+
+
+def test_a_formula_with_its_own_times_is_ranked_with_its_factor():
+    options = {"trials": 100, "fixed_parameters": True, "verify": False}
+    board = raftfast.rank("paper", ["uniform", "own = 1000 + 1000 * u"], **options)
+    rows = {row[0].split()[-1]: row for row in tables(LeaderboardReport(board))[0].rows}
+    scale = board.scenario("own").timeouts.scale
+    assert 0.1 < scale < 0.3
+    assert f"scale={scale:.4g}" in rows["own"]
+    assert not any(cell.startswith("scale=") for cell in rows["uniform"])

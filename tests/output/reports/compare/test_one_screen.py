@@ -178,3 +178,8 @@ def test_a_formula_with_its_own_times_is_ranked_with_its_factor():
     assert 0.1 < scale < 0.3
     assert f"scale={scale:.4g}" in rows["own"]
     assert not any(cell.startswith("scale=") for cell in rows["uniform"])
+
+
+def test_values_that_differ_in_leases_are_not_identical_if_the_metrics_omit_the_leases():
+    printed("sweep tikv -L clients.lease=kubernetes,patroni,pd -n 50 -o leases.db")
+    assert "identical" not in printed("compare leases.db --by lease --metrics election_ms.mean")

@@ -163,3 +163,12 @@ def test_a_long_footnote_keeps_its_legend_within_two_lines():
     footnote = caption.new_figure().get_supxlabel()
     assert len(footnote.splitlines()) == 2
     assert " ".join(footnote.split()).endswith("\N{HORIZONTAL ELLIPSIS}; x does not qualify")
+
+
+@pytest.mark.slow
+def test_a_tie_through_an_open_interval_promises_no_gain():
+    vary = {"election_ms": [[150, 300], [300, 600]], "latency_ms": [1, 10]}
+    with raftfast.sweep("paper", vary=vary, trials=200) as result:
+        text = " ".join(str(result.recommend()).split())
+    assert "may be as good, because an interval has an open end" in text
+    assert "much better" not in text

@@ -187,3 +187,31 @@ def test_an_edit_is_named_once_although_a_guard_had_another_value(folder):
     _, text = run(folder, "check --allow-changed -n 20 -p loss=0.01")
     edits = [line for line in text.splitlines() if line.startswith("Changed")]
     assert edits == ["Changed: network.loss 0 -> 0.01", "Changed: trials 10000 -> 20"]
+
+
+SMALL = 'against = "baseline.json"\ntrials = 300\n[[scenario]]\nname = "prod"\npreset = "paper"\n'
+
+
+def follow_advice(folder, text):
+    return run(folder, text.rpartition("raftfast ")[2].replace("\\\n", "").replace("'", ""))[0]
+
+
+@pytest.mark.slow
+def test_accepting_a_change_keeps_several_strategies(tmp_path, untimed_checks):
+    (tmp_path / "raftfast.toml").write_text(SMALL, "utf-8")
+    check = "check --strategy uniform --strategy f=low_ms+{}*u"
+    assert run(tmp_path, check.format(500) + " --save baseline.json")[0] == 0
+    code, text = run(tmp_path, check.format(1500) + " --allow-changed --threshold mean<=+5%")
+    assert code == 3
+    assert follow_advice(tmp_path, text) == 0
+    assert run(tmp_path, check.format(1500))[0] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", ["-s 3", "-n 50", "--strategy slots"])
+def test_the_first_baseline_is_saved_without_options_that_edit_it(
+    tmp_path, untimed_checks, options
+):
+    (tmp_path / "raftfast.toml").write_text(SMALL, "utf-8")
+    assert follow_advice(tmp_path, run(tmp_path, f"check {options}")[1]) == 0
+    assert "Nothing changed" in run(tmp_path, "check")[1]

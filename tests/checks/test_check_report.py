@@ -215,3 +215,16 @@ def test_the_first_baseline_is_saved_without_options_that_edit_it(
     (tmp_path / "raftfast.toml").write_text(SMALL, "utf-8")
     assert follow_advice(tmp_path, run(tmp_path, f"check {options}")[1]) == 0
     assert "Nothing changed" in run(tmp_path, "check")[1]
+
+
+@pytest.mark.slow
+def test_a_new_baseline_is_a_remedy_for_a_collapse_that_was_accepted(tmp_path, untimed_checks):
+    thresholds = 'thresholds = { "unavailable_ms.mean" = "off", "election_ms.mean" = "+1%" }'
+    check_file = SMALL + f"nodes = 3\nlatency_ms = LATENCY\n{thresholds}\n"
+    (tmp_path / "raftfast.toml").write_text(check_file.replace("LATENCY", "100"), "utf-8")
+    assert run(tmp_path, "check --save baseline.json")[0] == 0
+    (tmp_path / "raftfast.toml").write_text(check_file.replace("LATENCY", "125"), "utf-8")
+    code, text = run(tmp_path, "check --allow-changed")
+    assert code == 3
+    assert "leader does not last" in words(text) and "no remedy" not in words(text)
+    assert follow_advice(tmp_path, text) == 0

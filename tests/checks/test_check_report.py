@@ -228,3 +228,13 @@ def test_a_new_baseline_is_a_remedy_for_a_collapse_that_was_accepted(tmp_path, u
     assert code == 3
     assert "leader does not last" in words(text) and "no remedy" not in words(text)
     assert follow_advice(tmp_path, text) == 0
+
+
+@pytest.mark.slow
+def test_a_history_shows_a_scenario_that_is_only_named_like_a_guard(tmp_path, untimed_checks):
+    other = '[[scenario]]\nname = "prod, failover"\npreset = "etcd"\n'
+    (tmp_path / "raftfast.toml").write_text(SMALL + other, "utf-8")
+    assert run(tmp_path, "check --save a.json")[0] == 0
+    assert run(tmp_path, "check -p latency=30 --save b.json")[0] == 0
+    text = run(tmp_path, "history a.json b.json")[1]
+    assert "\nprod, failover" in text and "guard" not in text

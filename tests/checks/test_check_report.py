@@ -238,3 +238,16 @@ def test_a_history_shows_a_scenario_that_is_only_named_like_a_guard(tmp_path, un
     assert run(tmp_path, "check -p latency=30 --save b.json")[0] == 0
     text = run(tmp_path, "history a.json b.json")[1]
     assert "\nprod, failover" in text and "guard" not in text
+
+
+@pytest.mark.slow
+def test_a_history_of_three_metrics_keeps_the_subjects_in_its_table(tmp_path, untimed_checks):
+    git = ["git", "-c", "user.name=A", "-c", "user.email=a@example.org"]
+    subprocess.run([*git, "init", "-q"], cwd=tmp_path, check=True)
+    for timeout_ms in (1000, 1500):
+        run(tmp_path, f"check etcd -p election-timeout={timeout_ms} -n 2000 --save baseline.json")
+        for arguments in (["add", "-A"], ["commit", "-qm", f"Use a timeout of {timeout_ms} ms"]):
+            subprocess.run([*git, *arguments], cwd=tmp_path, check=True)
+    text = run(tmp_path, "history baseline.json")[1]
+    assert text.count("overall") == 1
+    assert "% Use a timeout" in words(text)

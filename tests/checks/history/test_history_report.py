@@ -68,7 +68,7 @@ def test_a_terminal_shows_the_ends_and_the_largest_steps_in_their_order():
     table, note, _ = document.sections[0]
     assert document.about == ["b.json: 14 versions, from v0 (day 0) to v13 (day 13)"]
     versions = [f"v{i}" for i in range(14) if i not in (2, 11)]
-    assert [row[0] for row in table.rows] == [*versions, "overall", "95 % interval"]
+    assert [row[0] for row in table.rows] == [*versions, "overall", "(95 %)"]
     cells = [" ".join(cell.split()) for cell in table.rows[5]]
     assert cells == ["v6", "116 ms -2.0 %", "19 +90.0 %", "Edit 6"]
     assert note == "The table omits 2 versions with smaller steps or none."

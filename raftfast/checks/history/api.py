@@ -1,4 +1,8 @@
-"""`raftfast.history`: finds trends in the versions of a baseline or in a series of files."""
+"""`raftfast.history`: finds trends in the versions of a baseline or in a series of files.
+
+A *trend* follows one metric through the versions, and refers to each version by its index. A
+*rerun* is a further file of benchmark runs from the same commit as the previous file.
+"""
 
 from __future__ import annotations
 
@@ -101,6 +105,7 @@ def history(
     notes += _caveats(versions, all_trends)
     if len(versions) < len(files):  # Reruns were merged, but the result has an entry per file.
         all_trends = [expand_to_files(trend, files) for trend in all_trends]
+        # Scripts depend on the names and metrics of the unmerged trends, so keep these, too.
         all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
     return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
 
@@ -114,7 +119,7 @@ def _check_metrics(metrics: Sequence[str]) -> None:
 
 
 def _is_from_baseline(version: Version) -> bool:
-    """Return False for a file of measured times, which has no whole baseline to load."""
+    # `whole` loads the complete baseline. A file of measured times has no such function.
     return version.whole is not None
 
 
@@ -139,7 +144,7 @@ def _read(names: Sequence[str], read_times: ReadTimes) -> tuple[list[Version], l
 def _checklist(checks: FilePath | None, first_name: str, latest: Version) -> Checklist | None:
     """Load the given check file, or the default file for a baseline or a code benchmark."""
     if checks is not None:
-        return Checklist.load(checks, is_measured=True)
+        return Checklist.load(checks, is_measured=True)  # The file then needs no scenarios.
     candidates = (
         os.path.join(folder, DEFAULT_FILE) for folder in (os.path.dirname(first_name), "")
     )
@@ -190,6 +195,7 @@ def _span_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Ite
     """Yield notes on the metrics that begin after the first version, or end before the last."""
     metrics_by_span: dict[tuple[str, int, int], list[str]] = defaultdict(list)
     for trend in all_trends:
+        # The `course` has each version with a value or a lower bound, in order.
         first, last = trend.course[0].version, trend.course[-1].version
         if first > 0 or last < len(versions) - 1:
             metrics_by_span[trend.name, first, last].append(trend.metric)
@@ -238,8 +244,9 @@ def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -
     failing = []
     for version in versions:
         for elections in version.measured.values():
-            sample = elections.sample
-            if not elections.method.tool and sample.seen < sample.size:
+            sample = elections.sample  # Its `seen` counts the elections that produced a leader.
+            is_code_benchmark = elections.method.tool
+            if not is_code_benchmark and sample.seen < sample.size:
                 failing.append(_Failures(version.name, sample.size - sample.seen, sample.size))
     if failing:
         name, failed, size = max(failing, key=lambda failures: failures.failed / failures.size)

@@ -1,6 +1,6 @@
 """Explains how to write the ranges and lists of -p and -L, if a user has guessed another form.
 
-Each hint is a whole option, so that following it corrects all values at once.
+Each hint is a whole option, so that following it corrects all values at once. OVERRIDE is "-p".
 """
 
 from __future__ import annotations
@@ -113,12 +113,14 @@ def _is_valid(name: str, written: str) -> bool:
         key = full_key(name)
         value = parse_value(written, key, OVERRIDE)
         layer = from_keys({key: value}, source=OVERRIDE, folder=Path.cwd())
+        # The layer stores a part of a distribution under the key of the whole distribution.
         for whole_key, whole_value in layer.values.items():
-            if key.startswith(f"{whole_key}."):  # A part, such as p99, is no whole distribution.
-                return isinstance(in_numbers("", value, is_time=True), int | float)
+            if key.startswith(f"{whole_key}."):  # A part, such as p99, must be a single time.
+                return isinstance(in_numbers(key="", value=value, is_time=True), int | float)
+            # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
             if whole_key in PART_KEYS or is_parameter(whole_key) or settings.is_setting(whole_key):
                 return isinstance(whole_value, int | float)
-            parse_key_value(whole_key, whole_value, layer, {})
+            parse_key_value(whole_key, whole_value, layer, files={})
     except InputError:
         return False
     return True

@@ -84,7 +84,7 @@ def outlier_notes(sides: Iterable[Elections]) -> list[str]:
 
 def _split_rounds(times: Elections) -> _Rounds | None:
     """Return None unless the times are a benchmark's rounds, and their spread is known."""
-    # The times of a folder are the means of whole runs.
+    # Only a benchmark tool has rounds, and the times of a folder are the means of whole runs.
     are_rounds = times.method.tool and not times.method.is_folder
     if not are_rounds or times.failures:
         return None
@@ -103,7 +103,7 @@ def _split_rounds(times: Elections) -> _Rounds | None:
 
 def _longest_round_ms(times: Elections) -> float:
     """Return the time of the longest round, or inf if a summary does not state it."""
-    if not times.method.is_summary:
+    if not times.method.is_summary:  # A summary has the statistics of each run, but no rounds.
         return times.sample.limit  # For measured times, this is the largest time.
     # A summary has the time under "max", or under "longest" if it is not offered as a metric.
     # `value_ms` is inf for a missing name, so `min` selects the name that is present.

@@ -1,4 +1,9 @@
-"""Plots of comparisons: distributions, and differences from the reference with their intervals."""
+"""Plots of comparisons: distributions, and differences from the reference with their intervals.
+
+A *side* is a compared scenario, or one value of a swept key. A *pair* compares one side with the
+reference, in a row for each metric. A *group* is the points of a sweep that share the values of all
+other keys. `title` is a plot's main finding, and `facts` is its caption.
+"""
 
 from __future__ import annotations
 
@@ -116,7 +121,7 @@ def draw_effects(
     """Draw the effect of each value of a key relative to the reference, one panel per metric.
 
     `means` holds the averages over all groups of points, and each group is drawn as a dot. `label`
-    returns the short name of a value. `title` and `facts` are passed to `new_figure`.
+    returns the short name of a value.
     """
     shown = means[:_VALUES_MAX]
     rows = by_metric(mean.rows for mean in shown)
@@ -164,7 +169,10 @@ def draw_in_rows(
     heading: str,
     marks_best: bool,
 ) -> Figure:
-    """Draw a row for each side, in the order of `estimates`, and a panel for each metric."""
+    """Draw a row for each side, in the order of `estimates`, and a panel for each metric.
+
+    `heading` labels the axis that has the names of the rows.
+    """
     results: dict[Row, Result] = {}
     for name, side_estimates in estimates.items():
         result = compared[name]
@@ -186,6 +194,7 @@ def draw_in_rows(
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, shade=0.1, **look)
         mark_limits(axes, samples)
+        # The panels then show a cluster that has crashed repeatedly, but the curves do not.
         if metrics[0] in FAILOVERS:
             axes.set_title("the trials of a newly started cluster")
 
@@ -212,7 +221,7 @@ def draw_comparison(
 ) -> Figure:
     """Draw the distribution of times for each scenario, beside the differences in the main metrics.
 
-    `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
+    `label` returns the short name of a scenario.
     """
     metrics = _panel_metrics(compared)
     names = shorten_all([label(side.name) for side in compared.sides], _LEGEND_CHARACTERS)
@@ -253,6 +262,7 @@ def draw_comparison(
 
 def _panel_metrics(compared: Compared) -> list[str]:
     shown = by_metric(map(compared.shown_rows, compared.pairs))
+    # A pairwise metric, such as a hazard ratio, has no value for a single side.
     metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
     # Put the noisiest metric last.
     metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
@@ -280,6 +290,6 @@ def _draw_panel(
     only_row = rows[0] if len(rows) == 1 else None
     if only_row and only_row.verdict in ("lower", "higher"):
         words = only_row._shown_words
-        if words == NEVER_OBSERVED:
+        if words == NEVER_OBSERVED:  # The metric has fallen to 0.
             words += f" with {shorten(names[0], _NAME_MAX)}"
         axes.set_title(f"{axes.get_title('left')}:\n{words}")

@@ -53,7 +53,7 @@ class Caption:
         filtered = {point_filter.column for point_filter in filters}
         held: dict[str, Any] = {}
         for axis in spec.parts.axes:
-            # Without a filter, a point outside the grid may have another value.
+            # Without a filter, a point outside the grid (`parts.points`) may have another value.
             if not spec.parts.points or not filtered.isdisjoint(axis.keys):
                 held |= _single_values(axis, filters)
         others = [point_filter.text for point_filter in filters if point_filter.column not in held]
@@ -61,7 +61,7 @@ class Caption:
 
     def new_figure(self, height_in: float = 4.5, width_in: float = WIDTH_IN) -> Figure:
         figure = new_figure(self.title, self._footnote(width_in), height_in, width_in=width_in)
-        if not has_given_axes():
+        if not has_given_axes():  # A caller who supplies the axes owns the rest of the figure.
             add_subtitle(figure, [self._selection(), " ".join(self.notes)])
         elif self.held:
             set_heading(figure.axes[0], ", ".join(self._assignments()))

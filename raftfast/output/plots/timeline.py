@@ -2,6 +2,9 @@
 
 Horizontal positions run from 0 to 1, and `TimeAxis` maps times to them. A server's id is its
 vertical position, with S0 at the top. Names that end in `_in` are lengths in inches.
+
+A *stretch* is a period in which a server has a role or a *trouble*, such as a pause.
+`has_given_axes` is true if a Python caller has supplied the axes, and so owns the figure.
 """
 
 from __future__ import annotations

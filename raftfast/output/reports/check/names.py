@@ -13,7 +13,10 @@ _NAMED_MAX = 4
 
 
 def short_titles(run: CheckRun) -> dict[str, str]:
-    """Return the name that the report uses for the title of each part."""
+    """Return the name that the report uses for each scenario, benchmark or package, by its title.
+
+    A guard, which is a generated variant of a scenario with a fault, is named after that fault.
+    """
     titles = {part.title: part.title for part in run.parts}
     guards = short_guard_names([checked.name for checked in run.checked])
     for checked in run.checked:

@@ -1,4 +1,10 @@
-"""The report that compares measured elections with simulated ones."""
+"""The report that compares measured elections with simulated ones.
+
+A `Fit` belongs to one file of measured times. Its `fits` have the name, the run and the comparison
+of each scenario, with the best fit first. If that scenario does not fit, an *explanation* is a
+change that makes it fit. A comparison's `statistic` is the Kolmogorov-Smirnov distance, and its
+`measured` and `simulated` are the sizes of the two samples.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +51,7 @@ def _verdict_clauses(fit: Fit) -> list[str]:
     clauses = list(findings(best.comparison, best.result.scenario.stop.limit_ms, goal))
     if fit.explanation is not None:
         clauses.append(_explanation_text(fit.explanation))
-    elif fit.write_ms:
+    elif fit.write_ms:  # It is 0 unless the interval between write attempts explains the misfit.
         clauses.append(
             f"the likely cause is the measurement, which tries to write only every "
             f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
@@ -104,6 +110,7 @@ def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
 
 
 def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
+    """Return the quantiles, without the p99 if a sample is too small for its interval."""
     fewest = min(fit.measured, fit.simulated)
     return [row for row in fit.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
 
@@ -155,6 +162,7 @@ class FitReport(Report):
         return Document([*sections, self.repeat(medium)])
 
     def json(self) -> object:
+        # A reading records how a measured file was interpreted.
         read = {reading.file: [reading.json()] for reading in readings()}
         documents = [{**_to_dict(fit), "read": read.get(fit.path, [])} for fit in self.fits]
         return documents if len(documents) > 1 else documents[0]
@@ -191,6 +199,7 @@ class ChangesReport(FitReport):
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
         sections: list[Sequence[Item]] = []
         for path, name, share in self.shares:
+            # The simulation is the reference of this difference.
             measured = 100 * (share.value or 0)
             simulated = 100 * (share.reference or 0)
             verdict = "The fractions do not differ clearly."

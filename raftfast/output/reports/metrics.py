@@ -1,4 +1,11 @@
-"""Formats metrics and their differences for tables and sentences."""
+"""Formats metrics and their differences for tables and sentences.
+
+A metric's name is a column and a statistic, as in "election_ms.p99", or "rate." and an outcome. A
+*row* compares one metric between the reference and another *side*. Its verdict is "lower",
+"higher", "same" or "undecided", and its `words` are a phrase such as "7.3 % faster". A *restricted
+mean* counts censored trials only up to the time limit. A *direct test* compares a side with the
+best side instead of the reference.
+"""
 
 from __future__ import annotations
 
@@ -151,6 +158,7 @@ def short_metric_name(name: str) -> str:
     metric = Metric.of(name)
     if metric.column not in (RATE, "election_ms") or not metric.statistic:
         return name
+    # `end` is "low" or "high" if the name stands for an end of the metric's interval.
     return f"{metric.statistic}.{metric.end}" if metric.end else metric.statistic
 
 
@@ -192,7 +200,10 @@ def details(
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
-    """Return the clauses on the primary metric, whatever its verdict, and then the others."""
+    """Return the clauses on the primary metric, whatever its verdict, and then the others.
+
+    `band` is the largest relative difference that counts as "same".
+    """
     primary = [row for row in rows if Metric.of(row.metric).column == main_time]
     verdicts_differ = len({row.verdict for row in rows}) > 1
     if verdicts_differ and all(row.verdict in ("same", "undecided") for row in primary):
@@ -228,7 +239,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 def _clause(row: Comparison, main_time: str) -> _Clause:
     """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:
+    if row._shown_words == NEVER_OBSERVED:  # The metric has fallen to 0.
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")

@@ -1,4 +1,9 @@
-"""The report on how much each key of a sweep matters."""
+"""The report on how much each key of a sweep matters.
+
+A key's *effect* is the change in the metric, `ranking.by`, from the key's best value to its worst.
+`effect.best` and `effect.worst` map the key to these values. Keys that only vary together share one
+effect. A *point* is one simulated combination of values.
+"""
 
 from __future__ import annotations
 
@@ -66,6 +71,7 @@ def _csv_row(effect: Effect) -> list[Any]:
 
 
 def _ratio_cells(relative: Ratio | None) -> list[float | None]:
+    # `most` is the largest ratio in a single pair of points, if it clearly exceeds the average.
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
@@ -75,6 +81,7 @@ def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Seque
     The notes never advise ignoring one of the `suggested` keys.
     """
     if not ranking.effects:
+        # `limited` counts the points without a value, whose trials reached the time limit.
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
     return [[Strong(largest_effect(ranking))], [_table(ranking)], _notes(ranking, suggested)]
@@ -166,6 +173,7 @@ def _limitations(ranking: Importance) -> list[str]:
 
 
 def _is_relative(ranking: Importance) -> bool:
+    """Return whether the effects also have ratios, as they do if the metric is a time."""
     return any(effect.relative for effect in ranking.effects)
 
 
@@ -227,6 +235,7 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
         least, most = map(_factor, sizes)  # Give both sizes the same unit.
     else:
         least, most = map(_ratio, sizes)
+    # `at_most` and `at_least` hold the other key's values at the largest and the smallest effect.
     what = _names(interaction.best)
     other = _names(interaction.at_most)
     return (

@@ -1,4 +1,9 @@
-"""The commands that a sweep's report offers as the next step, or their Python calls."""
+"""The commands that a sweep's report offers as the next step, or their Python calls.
+
+The *stall metrics*, such as the rate of needless elections, come from separate simulations of
+leader stalls, so more trials do not improve them. A results file never loads the code of a
+strategy. A command can name that code only as FILE.py:Class (`CODE_FILE`).
+"""
 
 from __future__ import annotations
 
@@ -36,12 +41,14 @@ class NextCommands:
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
         """Return the command that may settle the caveats, or else the one that checks stability."""
         recommendation = self.recommendation
+        # If only a few configurations tie, a sweep of just these is the next step.
         if narrower := tied_sweep(recommendation, self.command):
             return narrower
         trials = recommendation.trials_to_settle
         if trials is not None and not recommendation.is_unfinished:
             advice = "More trials may settle the result"
-            advice += Pace(recommendation.trial_s).aside(trials - recommendation.trials)
+            extra_trials = trials - recommendation.trials
+            advice += Pace(recommendation.trial_s).aside(extra_trials)  # " (in up to 3 min)"
             if stall_metrics_are_unsure:
                 advice += ", except for the stall metrics"
             if self.check_needs_code:

@@ -1,4 +1,8 @@
-"""Suggests values for another sweep: between the swept values, or beyond them."""
+"""Suggests values for another sweep: between the swept values, or beyond them.
+
+A *gap* is the range of one key between a configuration and its neighbour in the sweep. An *edge* is
+the smallest or the largest swept value of a key.
+"""
 
 from __future__ import annotations
 
@@ -63,14 +67,17 @@ class NextValues:
 
     @property
     def _is_worth_another_sweep(self) -> bool:
+        # There must be several configurations, and the real system must accept the winner.
         return self.recommendation.has_choice and not self.recommendation.is_only_for_simulations
 
     @cached_property
     def refinement(self) -> Refinement | None:
         """What --refine would do, if that may clearly improve this recommendation."""
+        # --refine judges only by the default metric and constraints.
         if self.recommendation.is_default:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
+                # `gain` is the largest fraction by which the winner is slower than the neighbour.
                 if any(gap.gain > ADVISED_GAIN for gap in refinement.gaps):
                     return refinement
         return None
@@ -109,18 +116,19 @@ class NextValues:
         return [f"You could also try {joined(values, 'or')}, which may be {better}."]
 
     def _safer_values(self) -> str:
+        """Suggest values with which the cluster would tolerate later heartbeats."""
         extensions = safer_extensions(self.recommendation)
-        if lease := limiting_lease(self.recommendation, extensions):
+        if lease_key := limiting_lease(self.recommendation, extensions):
             return (
                 "A leader steps down when its lease ends, however long the followers wait. Try a "
-                f"larger {short_name(lease)}, which lengthens that lease."
+                f"larger {short_name(lease_key)}, which lengthens that lease."
             )
         if not extensions:
             return "Try a longer election timeout."
         phrases = [
             f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example, key=key)}"
             for key, end, example in extensions
-            if example is not None
+            if example is not None  # With None, the real system permits no further value.
         ]
         if phrases:
             return f"Try {', or '.join(phrases)}."

@@ -4,7 +4,9 @@ A file may hide failed elections, which would make its times look too good. The 
 text among the rows, a tally such as "Failed: 3", and empty lines within a single column. A sign
 causes a warning, or an error if the rest of the file confirms it, as missing run numbers do.
 Irregular empty lines count as empty cells, and a time of 0 is an error unless it is an outage.
-`outcomes`, `summary_rows`, `summary_tables` and `clock_readings` look for the other ambiguities.
+
+The *baseline* is an earlier measurement with which the file is compared. `wanted.earlier` records
+how it was read. `wanted.trusts_rows` is set by --failed-if none, which turns these checks off.
 """
 
 from __future__ import annotations
@@ -90,7 +92,7 @@ class Samples(NamedTuple):
         column: The index of the column that contains the times.
         file: The file that contains the table.
         reading: The report of what was read.
-        method: What is known about the column and its unit.
+        method: How the column and its unit were chosen, so that a later file can be read alike.
         sections: The titles of the tables from which the rows come, by their line.
     """
 
@@ -140,6 +142,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
+    # Collect the names that the user might mean now, because choosing a table removes headings.
     alternatives = alternative_names(tables)
     table, column = choose_table(tables, wanted)
     rows = sample_rows(table, column, wanted)
@@ -147,8 +150,9 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
     names = column_names(column.heading, width)
-    option = None if wanted.column else wanted.option("column")
-    check_individual_times(table, names, rows, column.at, option)
+    # A table of bins or percentiles is an error, or only a warning if the user chose the column.
+    confirming_option = None if wanted.column else wanted.option("column")
+    check_individual_times(table, names, rows, column.at, confirming_option)
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
     if may_lack_rows and width == 1 and not table.file.is_json:
         rows = _insert_empty_rows(table, column.heading, rows)
@@ -160,6 +164,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the time is missing", rows[0].line)
+    # The rows of other groups are not read, but may reveal the decimal separator.
     all_cells = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
     reader = TimeReader(
@@ -194,7 +199,8 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     )
     is_unit_given = reader.unit_source in (wanted.option("unit"), BASELINE)
     method = replace(method, column=name or "", unit=reader.unit, is_unit_given=is_unit_given)
-    # Add these columns last, so that a count in a record is never read as a time or an outcome.
+    # The fields of the enclosing JSON records become columns only now, so that a count in a record
+    # is never read as a time or an outcome.
     names += add_outer_cells(table, rows)
     return Samples(
         times_ms=values_ms,
@@ -262,7 +268,7 @@ def _is_missing(cell: str) -> bool:
 
 def _choose_unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
     """Return the unit of bare numbers, from the heading, the option, a title or the baseline."""
-    if may_be_time(column.name):
+    if may_be_time(column.name):  # A name such as no_writes_s could also be a rate.
         return seconds_if_confirmed(table, column, wanted)
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
@@ -310,7 +316,7 @@ def _check_unit(table: TextTable, reader: TimeReader, values_ms: list[float]) ->
     if not reader.has_units and 0 < max(values_ms) < _MS_MIN:
         remedy = "name their unit in a heading, as in failover_s or failover_ms, or with --unit"
         raise table.file.fail(f"the times look like seconds; {remedy}")
-    is_unit_doubtful = reader.unit_source in ("", TITLE)
+    is_unit_doubtful = reader.unit_source in ("", TITLE)  # With "", ms are merely assumed.
     if is_unit_doubtful and median(values_ms) > _MS_MAX:
         problem = f"the median would be {duration(median(values_ms) / 1000)}, which is implausible"
         remedy = "name the unit in a heading, as in failover_us, or with --unit"
@@ -327,7 +333,8 @@ def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], 
             f"{problem}; begin the file with the heading failover_ms, or {remedy}", 1
         )
     # A cluster can have no outage at all, but it cannot elect a leader instantly.
-    if not _OUTAGE_HEADING.search(column.name) and not methods_in(table.comments):
+    is_outage = _OUTAGE_HEADING.search(column.name)
+    if not is_outage and not methods_in(table.comments):  # Trust a file from `raftfast measure`.
         criterion = quoted(f"{column.name or column.at + 1}=0")
         problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {criterion}"
         raise table.file.fail(f"{problem}; {remedy}", row.line)
@@ -386,6 +393,7 @@ def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None
     """Report text that suggests more failed elections than the `failures` among the rows."""
     left_out = table.left_out
     around = [*left_out["title"], *left_out["comment"], *left_out["note"], *left_out["row"]]
+    # `fields` holds summaries and the other fields of a JSON document, such as "failed: 3".
     texts = [text[:_REMARK_CHARACTERS_MAX] for text in (*table.fields, *around)]
     for text in texts:
         lacking = _failures_in_tally(text) - failures
@@ -401,9 +409,11 @@ def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None
 
     # No tally disagrees, so count the lines that may each stand for a failure, clearest first.
     messages = [text for text in texts if _NO_LEADER.search(text)]
+    # `table.comments` holds only the comments above the table.
     later_comments = left_out["comment"][len(table.comments) :]
     below = [*later_comments, *left_out["note"], *left_out["row"]]
     mentions = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
+    # `strays` are the rows that were left out, although they are no summaries.
     lines = messages or table.strays or mentions
     if len(lines) > failures:
         problem = f"{show(lines[0], 40)} is not a time, and may stand for a failed election"

@@ -13,7 +13,8 @@ Without --failed-if, these values mark a failure:
 - Under leader, new_leader, leader_id or winner: false, no, none, null, nil, nobody or -1.
 - Under any other single word: a word for failure, if all other rows have a word for success.
 
-The words for failure are in tables/cells.py. Capitals and separators in a heading do not matter,
+The words for failure include failed, error, timeout and aborted (`FAILURE`), and the words that can
+replace a time, such as never or inf (`NEVER`). Capitals and separators in a heading do not matter,
 and neither do affixes such as is_ or _reason.
 
 The values that mark a failure in a column are its "marks". A column that fits none of these rules
@@ -63,6 +64,7 @@ _QUANTITY = re.compile(r"[±+-]?\d\S*(?: m?s)?")
 _LEADER = re.compile(r"(?:new |elected |found )?leader(?: id)?|winner|elected")
 _REMARK = re.compile(r"(?:note|comment|remark|detail|message)s?|msg|info|reason")
 _NO_LEADER = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
+# An "x" stands for a missing number, but in a column of outcomes it is a value.
 _NO_VALUE = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
 _KILLED = {"137", "143", "-9", "-15"}
 """The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
@@ -91,7 +93,10 @@ def checked_criteria(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
 
 @dataclass
 class Outcomes:
-    """The rows of a table. `times_ms` holds the numbers in `column`, by the index of their row."""
+    """The rows of a table. `times_ms` holds the numbers in `column`, by the index of their row.
+
+    With `is_latency`, the times are input for a scenario, to which --failed-if does not apply.
+    """
 
     table: TextTable
     names: Sequence[str]
@@ -103,7 +108,7 @@ class Outcomes:
     def find_failures(self, criteria: Sequence[str] = ()) -> set[int]:
         """Return the indices of the failed rows, by the user's or the default criteria.
 
-        The table gets a note on each column that decided, and an ambiguity for each suspect.
+        The table gets a note on each column that decided, and a warning for each suspect.
         """
         failed: set[int] = set()
         has_criteria = NONE in criteria

@@ -1,7 +1,9 @@
 """Separates the samples in a column from summary rows, such as totals and averages.
 
 A summary is recognised by its label, or by a value that equals a statistic of the rows above it. A
-label such as "max" could also name a server, so its value must match as well.
+label such as "max" could also name a server, so its value must match as well. `STATISTIC_OR_NAME`
+matches such labels, and `STATISTIC` the unambiguous ones, such as "mean". `NEVER` matches a cell
+for an election without a leader, such as "timeout".
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
 
     classifier = _Classifier(rows, column.at)
     summary_rows, ambiguous_rows = classifier.classify()
-    if not wanted.trusts_rows:
+    if not wanted.trusts_rows:  # The user has not said that every row with a time is a sample.
         for i in ambiguous_rows:
             problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
             remedy = _remedy(wanted, "number it")
@@ -60,11 +62,12 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
     for i in sorted(summary_rows):
         row = rows[i]
         left_out.append(_label(row, column.at) or row.text)
-        if row.filled > 1:
+        if row.filled > 1:  # It has several non-empty cells.
             table.fields.append(row.text)  # It may be a tally of failures, such as "failed 3".
         is_text_among_samples = classifier.is_among_samples(i) and not is_number(
             row.cell(column.at)
         )
+        # `sections` holds the titles of further tables, by their line.
         if is_text_among_samples and row.line not in table.sections:
             table.strays.append(row.text)  # It may stand for a failed election.
     return [row for i, row in enumerate(rows) if i not in summary_rows]
@@ -80,6 +83,7 @@ def _drop_repeated_headings(table: TextTable, column: ChosenColumn) -> list[Row]
         table.sections |= {row.line: row.text for row in above if _is_title(row)}
     # If the heading is empty, the matching rows merely lack a time.
     repeated = matching if column.name else set()
+    # These rows are only counted, so their labels are empty.
     table.left_out["repeated heading"] += [""] * len(repeated)
     return [row for i, row in enumerate(table.rows) if i not in repeated]
 

@@ -3,6 +3,10 @@
 --column may name the table. Otherwise, each table with a suitable column is a candidate, and one
 must remain. Files often also have a short table of settings or summaries, whose numbers look like
 times. Most of this module keeps such a table from being read in place of the measurements.
+
+A column `is_named` if the user chose it or if it has a documented heading, such as failover_ms. If
+several JSON records each hold a list of times, the lists can be *joined* into one table.
+`table.outer` then has the fields of the record around each row, by which --per groups the rows.
 """
 
 from __future__ import annotations
@@ -115,7 +119,7 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
 def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
     """Append the fields of the enclosing records to each row, and return their keys."""
     keys = _outer_keys(table)
-    table.file.check_cells(len(keys) * len(rows))
+    table.file.check_cells(len(keys) * len(rows))  # Reject a table that would grow too large.
     for key in keys:
         for row in rows:
             row.cells.append(table.outer[row.line - 1].get(key, ""))
@@ -173,11 +177,12 @@ def _has_only_statistics(table: TextTable) -> bool:
 
 def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
     all_names = [table.name for table in tables]
-    # --column may name one of the Markdown tables that were pooled, or one of several tables.
+    # Markdown tables with the same headings were pooled, but --column may name one by its title.
     for pooled in tables:
         for title, read_part in pooled.parts.items():
             if within := _wanted_within(title, wanted):
                 return _choose_among([replace(read_part(), name=title)], within)
+    # --column may also name one of several tables.
     is_selected = False
     if len(tables) > 1:
         for table in tables:
@@ -230,7 +235,9 @@ def _find_candidates(
         return column
 
     if not wanted.column or wanted.column.isdecimal():  # A heading can select any table.
+        # Skip the Markdown tables that list only settings or servers.
         tables = [table for table in tables if not table.is_setup] or tables
+    # This skips each table that raises InputError, and raises only if all tables do.
     candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]
     if failed_tables:
         alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))

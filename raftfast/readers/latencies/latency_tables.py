@@ -2,6 +2,9 @@
 
 A table is first rearranged into a square of cells, whose rows are in the order of its columns. The
 cells are then read as times, and these become one-way latencies between the places.
+
+A *place* is a server or a region. `STATISTIC` matches a label such as "mean", and
+`STATISTIC_OR_NAME` a label such as "max", which could also name a place.
 """
 
 from __future__ import annotations
@@ -66,7 +69,8 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
     Round-trip times are halved, and a missing time is taken from the opposite direction.
     """
-    tables = tables_in(path, at, folder, spaces=True)
+    tables = tables_in(path, at, folder, spaces=True)  # "1 240" is two cells, not one number.
+    # This skips each table that raises InputError, and raises only if all tables do.
     matrices = read_each_table(tables, lambda table: _read(table, round_trip))
     if len(matrices) > 1:
         names = listed(table.name for table, _ in matrices)
@@ -115,6 +119,7 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
             problem += "; leave the cell empty"
             raise table.file.fail(_where(labels, i, j) + problem, square.rows[i].line)
         matrix[i][j] = factor * time_ms
+    # Reject numbers without a unit that are too large to be milliseconds.
     reader.check_latencies([matrix[i][j] for i, j in permutations(places, 2)])
     diagonal_ms = [cells_ms[i][i] or 0.0 for i in places]
     within_ms = tuple((factor * time_ms) or _WITHIN_MS for time_ms in diagonal_ms)
@@ -218,7 +223,8 @@ def _latencies_by_pair(
 ) -> dict[tuple[str, str], str]:
     """Return the latency cell of each pair of places. It is empty if the measurement failed."""
     texts = cells_with_units(table, headings, rows, column)
-    times_ms = rough_times_ms(texts, None)
+    times_ms = rough_times_ms(texts, unit=None)
+    # Another column, such as a status, may mark a measurement as failed.
     outcomes = Outcomes(
         table=table, names=headings, rows=rows, column=column, times_ms=times_ms, is_latency=True
     )

@@ -289,6 +289,7 @@ def _number_and_unit(cell: str) -> tuple[str, str]:
         number, unit = parts
         if not unit or unit.lower() in TIMES_MS:
             return number, unit
+    # The time may have several units, as in "1m30s".
     duration_ms = units.compound_ms(text)
     return ("", "") if duration_ms is None else (f"{duration_ms:.6f}", "ms")
 
@@ -317,6 +318,7 @@ def numbers_in(cells: Iterable[str]) -> list[tuple[float, int] | None]:
     numbers = [_number_and_unit(cell)[0] for cell in cells]
     if all(map(_SIMPLE.fullmatch, numbers)):  # This only saves time.
         return [(float(number), len(number.partition(".")[2])) for number in numbers]
+    # A number such as 1,180 implies no decimal mark (None), so the other numbers decide.
     marks = set(map(units.decimal_mark, numbers)) - {None}
     parsed = []
     for number in numbers:
@@ -410,6 +412,7 @@ class TimeReader:
 
         Raises InputError if the cells do not reveal the separator.
         """
+        # `readings` returns both meanings of an ambiguous number, and None for any other number.
         ambiguous = [(number, unit) for number, unit in parts if units.readings(number)]
         if not ambiguous:
             return "."

@@ -3,6 +3,9 @@
 The file is cut into sections, one for each title and for each further table below a title. Sections
 with the same headings are pooled, and `split_table` parses their rows. The text around them, and
 the other tables, are kept because they may name the unit or report failed elections.
+
+A *rule* is a line such as |---|. `is_markdown_line` holds for a rule and for a code fence. `NEVER`
+matches a cell for an election without a leader, such as "timeout".
 """
 
 from __future__ import annotations
@@ -124,7 +127,9 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
 
     Tables with the same headings are pooled. Numbers outside the tables may form a further table.
     The text of a section belongs to all tables if the section has no times of its own.
+    With `spaces`, "1 240" is two cells and never one number.
     """
+    # Reject a file whose lines are too long, or that has too many cells.
     file.check_lines()
     file.check_cells(sum(line.count("|") for line in file.lines))
     file = replace(file, lines=_plain_lines(file.lines))
@@ -193,6 +198,7 @@ def _add_failures(
         if section.headings != pool[0].headings and not is_about_another:
             body = section.rows[2:]  # The header row and the rule come first.
             rows = [_cells(file.lines[at]) for at in body]
+            # The reader of the samples looks for hidden failures in these two lists.
             table.fields += _failure_counts(section.headings, rows)
             table.strays += _failed_runs(section, rows, timed_runs)
 

@@ -1,4 +1,8 @@
-"""Parses text tables in the formats that spreadsheets, terminals, programs and people produce."""
+"""Parses text tables in the formats that spreadsheets, terminals, programs and people produce.
+
+`NEVER` matches a cell for an election without a leader, such as "timeout". Such a cell is data,
+although it is not a number.
+"""
 
 from __future__ import annotations
 
@@ -88,17 +92,17 @@ class TextTable:
         titles: The lines of text above the table.
         sections: The titles of all tables whose rows this table joins, by their line.
         comments: The comments above the table.
-        notes: Remarks for the `Reading` of the file.
-        left_out: The labels of unused parts, for the `Reading` of the file.
+        notes: Remarks that tell the user how the file was read.
+        left_out: The labels of the unused parts by their kind, such as "row", also for the user.
         fields: The other fields of a JSON document, each as "key: value", and other summaries.
         strays: The rows that were left out, although they are not summaries.
         ambiguities: The warnings to issue if the table is used.
         is_hidden: Whether the table is a hidden sheet.
         is_setup: Whether the table only lists the settings or the servers of a Markdown report.
         document: The JSON document that contains the table.
-        unselected: The rows of other groups, which still show how the file writes its numbers.
+        unselected: The rows outside the chosen group. They still show how numbers are written.
         outer: The fields of the records around each row, if the table joins several JSON lists.
-        parts: For each title in a pooled Markdown table, a function that reads only its rows.
+        parts: If the table joins Markdown tables, a function for each title that reads its rows.
     """
 
     file: TextFile
@@ -280,6 +284,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
 
     all_text = "".join(texts)
     possible_separators = _SEPARATORS + (" " if spaces else "")
+    # Reject a table with too many cells before splitting it.
     file.check_cells(max(map(all_text.count, possible_separators)))
     lines = _split(file, texts, separators, spaces)
     table.rows = [Row(line_numbers[i], list(map(clean_cell, cells))) for i, cells in lines]

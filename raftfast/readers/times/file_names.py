@@ -17,7 +17,8 @@ from msgspec.structs import replace
 from .election_times import ElectionTimes
 
 Files = dict[str, dict[str, ElectionTimes]]
-"""The benchmarks of one side, by their file or folder and then by their name, which may be ""."""
+"""The benchmarks of one side of a comparison, by their file or folder and then by their name, which
+may be ""."""
 
 _NUMBER = re.compile(r"[-_. ]?(\d{1,18})")
 _SAMPLE = "sample.json"
@@ -28,6 +29,7 @@ def name_after_files(files: Files) -> Files:
 
     If all are runs of one benchmark, its name stays empty, so that it matches any single benchmark.
     """
+    # `method.tool` is empty for a plain table of times, which is not named after its file.
     nameless = {
         path: benchmarks[""]
         for path, benchmarks in files.items()
@@ -43,6 +45,7 @@ def name_after_files(files: Files) -> Files:
 
     named = dict(files)
     for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
+        # A fallback name would match this benchmark if the sides had no name in common.
         method = replace(times.method, full_name=full_name, fallback_name="")
         name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}

@@ -1,4 +1,8 @@
-"""Recognises scenarios in which no cluster could keep a leader, as no majority is left."""
+"""Recognises scenarios in which no cluster could keep a leader, as no majority is left.
+
+An event either occurs once, within the range `at_ms`, or repeats every `every_ms` on average. It
+lasts for a time from the distribution `for_ms`. Without `for_ms`, only another event can end it.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ _LABELS = {
     f"{ELECTION_TIMEOUT}.width": "election timeout width",
     f"{ELECTION_TIMEOUT}.ratio": "election timeout ratio",
 }
-"""The short names of these keys could be taken for the metric election_ms."""
+"""Short names, such as election_ms, would confuse these keys with the metric election_ms."""
 
 
 def key_label(key: str) -> str:

@@ -1,4 +1,8 @@
-"""Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier."""
+"""Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier.
+
+A key is *sampled* if the sweep draws its values from a range. Such a key is grouped into bins, and
+a `Span` is the range of one bin.
+"""
 
 from __future__ import annotations
 
@@ -192,7 +196,7 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
-                if ROUGH in record:  # Earlier releases had no such column, so it comes last.
+                if ROUGH in record:  # Earlier releases lacked this flag, so it comes last.
                     record[ROUGH] = record.pop(ROUGH)
                 records.append(record)
         return records
@@ -201,6 +205,7 @@ class BestPoints:
         ranges = self.ranges_of(region)
         cells = {f"{key}.range": ranges.get(key) for key in self.regions}
         if self.regions and self.has_limits:
+            # With limits, a region's `outcome` is the fraction of its points that meet them.
             cells["range.qualifying_share"] = region.outcome if region and ranges else None
         return cells
 
@@ -243,7 +248,7 @@ class _Query:
 
         # A filter either selects points by a key, or is a constraint on their results.
         filters = result.conditions(where)
-        keys = (*result.keys_swept, *DERIVED)
+        keys = (*result.keys_swept, *DERIVED)  # Every sweep can derive the ranges and their parts.
         self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
         self.has_constraints = len(self.key_filters) < len(filters)
         self.filtered_columns = [row_filter.column for row_filter in filters]
@@ -361,11 +366,12 @@ def _extra_columns(
     """Return the requested columns, or else the filtered columns and the default columns."""
     if requested is not None:
         names = requested
-    elif result.table.added:
+    elif result.table.added:  # A sweep with stalls has added the stall metrics as columns.
         names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
     else:
         names = [*filtered, *_default_columns(result.main_time)]
     columns = list(dict.fromkeys(result.column(name) for name in names))
+    # If some points have only rough stall metrics, `flagged` has the column that marks them.
     return columns + [name for name in result.table.flagged if name not in columns]
 
 
@@ -514,7 +520,7 @@ def _groups(
         return [Group({}, points)], []
     if not result["point"].size:
         return [], []
-    meets, (_, *columns) = result.table.meet(key_filters, per)
+    meets, (_point_numbers, *columns) = result.table.meet(key_filters, names=per)
     has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
     bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX
     bins_of_keys = [Bins.of(values, bins_max) for values in columns]

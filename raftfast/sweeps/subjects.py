@@ -1,6 +1,11 @@
 """Chooses the points of a sweep to assess, because assessing all of them could take minutes.
 
-A *subject* is a scenario in the form in which `runs.problems` looks for its problems.
+To *assess* a scenario is to apply rules that look for problems in it. A *subject* is the scenario
+with the options for these rules:
+
+- `claim` is how much the report states: only the trials, or also stability, or also outages.
+- `depth` is whether the rules may read only the keys, read the trials too, or simulate briefly.
+- `draws` is whether the rules may call the strategy to draw some timeouts.
 """
 
 from __future__ import annotations
@@ -42,7 +47,7 @@ def point_subjects(
 ) -> dict[str, Subject]:
     """Return the subjects by their names. With a `store`, they have trials and the given `depth`.
 
-    The assessment may ask a strategy for timeouts only at the points in `drawing_timeouts`.
+    Only the points in `drawing_timeouts` have `draws` set.
     """
     subjects = {}
     for point in sorted(set(points)):
@@ -67,6 +72,7 @@ def _stored_trials(store: Store, point: int) -> Histograms | None:
 
 def distinct_points(spec: Spec) -> list[int]:
     """Return the first point, the last point, and a few points that differ in each table."""
+    # Include a point whose heartbeat interval is rounded to ticks, if there is one.
     points = {0, spec.size - 1, *first_rounded(spec)}
     for table in ("cluster", "scenario", "timeouts", "protocol", "network", "node", "stop"):
         points.update(spec.distinct_points(table)[:_POINTS_PER_TABLE_MAX])

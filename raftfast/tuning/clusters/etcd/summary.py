@@ -1,4 +1,10 @@
-"""Combines the facts from all of an etcd cluster's files."""
+"""Combines the facts from all of an etcd cluster's files.
+
+A *page* holds the metrics of one member, from its /metrics endpoint or from Prometheus. Its `kept`
+holds the (time, value) pairs of some series, by name. A log's `own_ids` are the members that wrote
+it, and its `other_ids` are the members that it mentions. A `Sign` is evidence about an outage, such
+as that a member "lacks" a leader at some time.
+"""
 
 from __future__ import annotations
 
@@ -76,15 +82,19 @@ _EXIT_S = 10
 _LATE_INTERVALS = 2
 """etcd reports a heartbeat as late if it follows the previous one by over this many intervals."""
 _UNNAMED = "leader"
-"""The placeholder id for a leader whose real id is unknown."""
+"""The made-up id of a leader that no log names. It counts as a member, unlike the next two keys."""
+_ANY_LEADER = ""
+_ANY_MEMBER = "?"
+"""The keys in `covered` for the logs of an unidentified leader, and of any other such member."""
 
 
 class EtcdSummary:
     """Combines the logs, metrics and pings of one etcd cluster.
 
-    `current_settings` is the `present` argument of `read_cluster`, `system` is the preset
-    of a program that embeds etcd, and `disk` holds the syncs that fio measured. The constructor
-    fills in the member of each log and page that does not name it, as far as possible.
+    `current_settings` holds the "heartbeat-interval" and "election-timeout" in ms, if the user gave
+    them. `system` is the preset of a program that embeds etcd, and `disk` holds the syncs that fio
+    measured. The constructor fills in the member of each log and page that does not name it, as far
+    as possible.
 
     Attributes:
         pages: The last page of each process. `all_pages` also has the earlier pages.
@@ -152,9 +162,10 @@ class EtcdSummary:
                 self.ids |= log.own_ids
 
     def _shows_all_members(self) -> bool:
-        if any(log.is_alone for log in self.logs):
+        if any(log.is_alone for log in self.logs):  # The member started without peers.
             return True
-        # A leader's complete /metrics page lists round trips to all its peers.
+        # A leader's page lists round trips to all its peers, unless the user has filtered it. The
+        # id, the time and the version come from unrelated metrics, so they suggest a whole page.
         return any(
             page.leads and page.has_id and page.taken_s and page.version for page in self.pages
         )
@@ -176,14 +187,11 @@ class EtcdSummary:
         self.ids = frozenset(ends_s)
 
     def _covered(self) -> dict[str, list[tuple[float, float]]]:
-        """Return the periods that each member's logs cover, keyed by the member's id.
-
-        The key "" stands for an unidentified leader, and "?" for any other unidentified member.
-        """
+        """Return the periods that each member's logs cover, keyed by the member's id."""
         times = defaultdict(list)
         for log in self.logs:
             if log.span:
-                for member in log.own_ids or ("" if log.is_from_leader else "?",):
+                for member in log.own_ids or (_ANY_LEADER if log.is_from_leader else _ANY_MEMBER,):
                     times[member].append(log.span)
         for page in self.pages:
             last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
@@ -279,7 +287,7 @@ class EtcdSummary:
     ) -> float:
         """Return the number of days for which the leader's own log is available."""
         days = timeline.leader_seconds(self.covered) / DAY_S
-        last_leader = timeline.leader_at(math.inf) or ""
+        last_leader = timeline.leader_at(math.inf) or _ANY_LEADER
         idle_s = logged.end_s - Spans(self.covered.get(last_leader, ())).end_s
         if days and idle_s < COLLECTED_S and not all_outages:
             days += idle_s / DAY_S  # A healthy leader logs little.
@@ -466,8 +474,9 @@ class EtcdSummary:
         # probably had before the timeout was changed.
         earlier = [(first_s, default_ms), *logged]
         by_default = causes.elections(earlier)
-        explained, _ = needless(elections)
-        explained_by_default, _ = needless(by_default)
+        # Count the elections that a known stall explains with each assumption.
+        explained, _unexplained = needless(elections)
+        explained_by_default, _unexplained = needless(by_default)
         if not logged and explained_by_default <= explained:
             return timeouts, elections
         self.notes.append(
@@ -691,6 +700,7 @@ def _unreachable_peers(logs: Sequence[EtcdLog], size: int) -> list[Unreachable]:
         reports += [PeerReport(at_s, peer) for at_s, peer in log.failed_probes]
         reports += [PeerReport(at_s, peer, is_reached=True) for at_s, peer in log.reconnections]
     end_s = Spans(log.span for log in logs if log.span).end_s
+    # If the reader has skipped lines about probes, a gap between the reports means nothing.
     gap_s = math.inf if any(log.skips_probes for log in logs) else GAP_S
     return still_unreachable(reports, end_s, size, gap_s)
 

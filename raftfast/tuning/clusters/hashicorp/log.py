@@ -157,6 +157,7 @@ class HashicorpLog:
     unread: int = 0
     """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
     process: ProcessLog | None = None
+    """The starts and exits of the server's process. It is None until the system is identified."""
     voters: int = 0
     """The number of voters when the member last started, or 0 if it is unknown."""
     has_pre_vote: bool = False
@@ -202,6 +203,7 @@ class HashicorpLog:
 
     def finish(self) -> None:
         """Complete `events`, `times_s` and `hosts`. Call this after the last block."""
+        # Only now can the clock infer the year of the timestamps that lack it.
         settled = self._clock.settled
         events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
         self._unsettled.clear()
@@ -275,7 +277,10 @@ class HashicorpLog:
             self._unsettled.append((step_down, event))
 
     def signs(self, campaigning: Spans, brief_s: Collection[float]) -> Iterator[Sign]:
-        """Yield the signs of an outage.
+        """Yield the signs of an outage, which say what state the member was in.
+
+        It "lacks" a leader, has "found" one, was a "brief" leader, has made a "start", or is merely
+        "alive".
 
         `campaigning` holds the times shortly before any campaign, and `brief_s` the times at which
         brief leaders were elected.

@@ -77,6 +77,7 @@ def summarise(
     stalls, unmeasured = _stalls(logs, timers.lease_ms)
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
+    # These logs do not name their member, so group the starts and exits by host or by file.
     events = add_unnamed_files(identified={}, covered={}, files=files)
     servers = server_histories(logs)
 
@@ -93,6 +94,7 @@ def summarise(
         servers=servers, stalls=stalls, size=size, timeout_ms=logged_ms, lease_ms=timers.lease_ms
     )
     elections, undated_changes = causes.elections()
+    # A brief win is an election whose winner was deposed at once. It does not end an outage.
     logged_outages = list(_outages(logs, causes.brief_wins_s(), fewest_nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
@@ -207,6 +209,7 @@ def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | 
 
 def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
     """Yield the first crash of each elected member before the next election."""
+    # In these logs, a "found" event is the line in which a server enters the leader state.
     elected = sorted(
         (event.at_s, name) for name in events for event in events[name] if event.kind == "found"
     )

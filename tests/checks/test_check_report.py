@@ -212,14 +212,15 @@ def test_accepting_a_change_keeps_several_strategies(tmp_path, untimed_checks):
 def test_the_first_baseline_is_saved_without_options_that_edit_it(
     tmp_path, untimed_checks, options
 ):
-    (tmp_path / "raftfast.toml").write_text(SMALL, "utf-8")
+    thresholds = 'thresholds = { "election_ms.mean" = "<= 5s" }\n'
+    (tmp_path / "raftfast.toml").write_text(SMALL + thresholds, "utf-8")
     assert follow_advice(tmp_path, run(tmp_path, f"check {options}")[1]) == 0
     assert "Nothing changed" in run(tmp_path, "check")[1]
 
 
 @pytest.mark.slow
 def test_a_new_baseline_is_a_remedy_for_a_collapse_that_was_accepted(tmp_path, untimed_checks):
-    thresholds = 'thresholds = { "unavailable_ms.mean" = "off", "election_ms.mean" = "+1%" }'
+    thresholds = 'thresholds = { "unavailable_ms.mean" = "off", "election_ms.mean" = "<= +1%" }'
     check_file = SMALL + f"nodes = 3\nlatency_ms = LATENCY\n{thresholds}\n"
     (tmp_path / "raftfast.toml").write_text(check_file.replace("LATENCY", "100"), "utf-8")
     assert run(tmp_path, "check --save baseline.json")[0] == 0

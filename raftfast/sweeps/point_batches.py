@@ -13,6 +13,7 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import TypeVar
 
 from .specs.spec import Spec
@@ -35,8 +36,7 @@ class PointBatches:
     def __init__(self, *, quick: Sequence[int], slow: Sequence[int], workers: int) -> None:
         batches_wanted = _BATCHES_PER_WORKER * max(1, workers)  # Dask may have no worker just now.
         size = min(math.ceil(len(quick) / batches_wanted), _POINTS_MAX)
-        # Begin with the slow points, so that the quick points fill the workers' time at the end.
-        self._waiting = deque(_divided(slow, 1) + _divided(quick, max(1, size)))
+        self._waiting = deque(_interleaved(_divided(slow, 1), _divided(quick, max(1, size))))
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -54,6 +54,17 @@ class PointBatches:
         # Neighbouring points tend to be equally slow, so this many will fit into a batch again.
         smaller_batches = _divided(batch[finished:], finished)
         self._waiting.extendleft(reversed(smaller_batches))
+
+
+def _interleaved(slow: list[Sequence[int]], quick: list[Sequence[int]]) -> list[Sequence[int]]:
+    """Mix the batches evenly, so that the pace so far predicts the remaining time.
+
+    A slow batch comes first and a quick one last, so that the workers finish together.
+    """
+    by_progress = [(at / len(slow), batch) for at, batch in enumerate(slow)]
+    by_progress += [((at + 1) / len(quick), batch) for at, batch in enumerate(quick)]
+    by_progress.sort(key=itemgetter(0))
+    return [batch for _, batch in by_progress]
 
 
 def _divided(points: Sequence[int], size: int) -> list[Sequence[int]]:

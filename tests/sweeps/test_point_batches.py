@@ -78,9 +78,9 @@ def test_each_worker_gets_several_batches(points, workers, size):
     assert [point for batch in batches for point in batch] == list(range(points))
 
 
-def test_slow_points_come_first_and_alone():
+def test_slow_points_run_alone_between_the_batches_of_quick_points():
     batches = PointBatches(quick=[0, 1, 2, 3, 4], slow=[5, 6], workers=1)
-    assert list(batches) == [[5], [6], [0, 1], [2, 3], [4]]
+    assert list(batches) == [[5], [0, 1], [6], [2, 3], [4]]
     assert not list(PointBatches(quick=[], slow=[], workers=1))
 
 

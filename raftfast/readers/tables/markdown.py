@@ -196,7 +196,9 @@ def _add_failures(
         # A summary that shares its title with a table describes only that table.
         is_about_another = section.title not in own_titles and tables_per_title[section.title] > 1
         if section.headings != pool[0].headings and not is_about_another:
-            body = section.rows[2:]  # The header row and the rule come first.
+            # Skip the header row and the rule. Rows that continue a table below a new title have
+            # neither, so their first two rows are not searched.
+            body = section.rows[2:]
             rows = [_cells(file.lines[at]) for at in body]
             # The reader of the samples looks for hidden failures in these two lists.
             table.fields += _failure_counts(section.headings, rows)

@@ -105,7 +105,7 @@ def history(
     notes += _caveats(versions, all_trends)
     if len(versions) < len(files):  # Reruns were merged, but the result has an entry per file.
         all_trends = [expand_to_files(trend, files) for trend in all_trends]
-        # Scripts depend on the names and metrics of the unmerged trends, so keep these, too.
+        # Users' scripts read the trends of the unmerged files by name and metric, so add them.
         all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
     return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
 
@@ -161,11 +161,11 @@ def _checklist(checks: FilePath | None, first_name: str, latest: Version) -> Che
     except InputError as error:
         warnings.warn(f"warning: {error}; its thresholds are not used", Notice, stacklevel=2)
         return None
-    return checklist if checklist.measured else None
+    has_measured_thresholds = bool(checklist.measured)
+    return checklist if has_measured_thresholds else None
 
 
 def _order_notes(paths: Sequence[str], ordered: Sequence[str]) -> list[str]:
-    """Return a note if the files were reordered."""
     for path, expected in zip(paths, ordered, strict=True):
         if path != expected:
             return [f"The files were reordered numerically, because {path} was out of order."]
@@ -195,7 +195,7 @@ def _span_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Ite
     """Yield notes on the metrics that begin after the first version, or end before the last."""
     metrics_by_span: dict[tuple[str, int, int], list[str]] = defaultdict(list)
     for trend in all_trends:
-        # The `course` has each version with a value or a lower bound, in order.
+        # `course` lists the versions in which the metric has a value or a lower bound, in order.
         first, last = trend.course[0].version, trend.course[-1].version
         if first > 0 or last < len(versions) - 1:
             metrics_by_span[trend.name, first, last].append(trend.metric)
@@ -251,7 +251,8 @@ def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -
     if failing:
         name, failed, size = max(failing, key=lambda failures: failures.failed / failures.size)
         yield f"At worst, {failed:,} of {size:,} elections produced no leader, in {name}."
-    if any(trend.bounds for trend in all_trends):
+    has_lower_bounds = any(trend.bounds for trend in all_trends)
+    if has_lower_bounds:
         yield 'A value with ">" is a lower bound, because too many trials did not finish.'
     if any(trend.metric.endswith("_ms.mean") for trend in all_trends):
         if failing:

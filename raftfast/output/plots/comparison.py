@@ -53,7 +53,7 @@ _NAME_MAX = 21
 """The longest name of a side in the title or the axis label of such a panel."""
 _LEGEND_CHARACTERS = 100
 _LEGEND_COLUMNS_MAX = 4
-_RUNNING_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
+_FAILOVER_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
 
 
 def draw_differences(
@@ -100,7 +100,7 @@ def draw_differences(
         if value is not None:
             interval = " to ".join("?" if end is None else number(end) for end in (low, high))
             tooltip = f"{names[i]}\ndifference {number(value)}\n95 % interval {interval}"
-            explain(axes, [value], [i], [tooltip])
+            explain(axes, x=[value], y=[i], texts=[tooltip])
         draw_interval(axes, i, value, (low, high), **line_style(styles[i]))
 
 
@@ -171,7 +171,7 @@ def draw_in_rows(
 ) -> Figure:
     """Draw a row for each side, in the order of `estimates`, and a panel for each metric.
 
-    `heading` labels the axis that has the names of the rows.
+    `heading` labels the axis that has the names of the rows. `label` shortens these names.
     """
     results: dict[Row, Result] = {}
     for name, side_estimates in estimates.items():
@@ -194,7 +194,7 @@ def draw_in_rows(
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, shade=0.1, **look)
         mark_limits(axes, samples)
-        # The panels then show a cluster that has crashed repeatedly, but the curves do not.
+        # Failover metrics come from a cluster that has crashed repeatedly, but the curves do not.
         if metrics[0] in FAILOVERS:
             axes.set_title("the trials of a newly started cluster")
 
@@ -212,7 +212,7 @@ def draw_in_rows(
 
 
 def _panel_title(metric: str) -> str:
-    return _RUNNING_TITLES.get(metric) or metric_name(metric)
+    return _FAILOVER_TITLES.get(metric) or metric_name(metric)
 
 
 @style()
@@ -289,7 +289,7 @@ def _draw_panel(
     axes.spines.left.set_visible(False)
     only_row = rows[0] if len(rows) == 1 else None
     if only_row and only_row.verdict in ("lower", "higher"):
-        words = only_row._shown_words
+        words = only_row._shown_words  # The verdict as a phrase, such as "7.3 % faster".
         if words == NEVER_OBSERVED:  # The metric has fallen to 0.
             words += f" with {shorten(names[0], _NAME_MAX)}"
         axes.set_title(f"{axes.get_title('left')}:\n{words}")

@@ -17,7 +17,7 @@ _EXTRA_PLACES_MAX = 2
 
 
 class Unit(NamedTuple):
-    """The unit of a cell. `suffix` begins with a space, and `size` is in the metric's own unit."""
+    """The unit of a cell, such as Unit(" s", 1000) for a metric that is measured in ms."""
 
     suffix: str
     size: float = 1.0

@@ -51,7 +51,9 @@ def _verdict_clauses(fit: Fit) -> list[str]:
     clauses = list(findings(best.comparison, best.result.scenario.stop.limit_ms, goal))
     if fit.explanation is not None:
         clauses.append(_explanation_text(fit.explanation))
-    elif fit.write_ms:  # It is 0 unless the interval between write attempts explains the misfit.
+    elif fit.write_ms:
+        # This is the interval at which the measuring client tried to write, or 0 unless that
+        # interval can explain the misfit.
         clauses.append(
             f"the likely cause is the measurement, which tries to write only every "
             f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
@@ -91,7 +93,6 @@ def _ranking(fit: Fit) -> list[Item]:
 
 
 def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
-    """Return the sections of `FitReport` for one file."""
     name, result, best = fit.fits[0]
     about = (
         f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
@@ -162,7 +163,7 @@ class FitReport(Report):
         return Document([*sections, self.repeat(medium)])
 
     def json(self) -> object:
-        # A reading records how a measured file was interpreted.
+        # `readings` says how each measured file was read so far, such as its column and its unit.
         read = {reading.file: [reading.json()] for reading in readings()}
         documents = [{**_to_dict(fit), "read": read.get(fit.path, [])} for fit in self.fits]
         return documents if len(documents) > 1 else documents[0]
@@ -175,7 +176,8 @@ class FitReport(Report):
     def figure(self) -> Figure:
         from raftfast.output.plots.elections import draw_measured
 
-        # Files that describe different experiments are simulated separately.
+        # `overrides` are the keys that make a scenario repeat a file's experiment. If they differ,
+        # each file has its own simulated curves.
         is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)
         sides = {}
         for fit in self.fits:
@@ -194,12 +196,12 @@ class ChangesReport(FitReport):
 
     @property
     def shares(self) -> list[tuple[str, str, Difference]]:
+        """Each file, scenario and comparison of the fractions of stalls that changed the leader."""
         return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
         sections: list[Sequence[Item]] = []
         for path, name, share in self.shares:
-            # The simulation is the reference of this difference.
             measured = 100 * (share.value or 0)
             simulated = 100 * (share.reference or 0)
             verdict = "The fractions do not differ clearly."

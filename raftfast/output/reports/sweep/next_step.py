@@ -39,7 +39,7 @@ class NextCommands:
     command: Sequence[str]
 
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
-        """Return the command that may settle the caveats, or else the one that checks stability."""
+        """Return a command that adds trials to an uncertain result, or else checks stability."""
         recommendation = self.recommendation
         # If only a few configurations tie, a sweep of just these is the next step.
         if narrower := tied_sweep(recommendation, self.command):
@@ -48,7 +48,8 @@ class NextCommands:
         if trials is not None and not recommendation.is_unfinished:
             advice = "More trials may settle the result"
             extra_trials = trials - recommendation.trials
-            advice += Pace(recommendation.trial_s).aside(extra_trials)  # " (in up to 3 min)"
+            # Add the expected duration, such as " (in up to 3 min)".
+            advice += Pace(recommendation.trial_s).aside(extra_trials)
             if stall_metrics_are_unsure:
                 advice += ", except for the stall metrics"
             if self.check_needs_code:
@@ -87,6 +88,7 @@ class NextCommands:
         """Return the command or the call that gives every point this many trials."""
         is_unsaved = self._path == MEMORY
         is_sweep_command = is_command() and "sweep" in self.command[:2]
+        # Without a file that can be resumed by itself, repeat the user's command.
         if is_sweep_command and (is_unsaved or self._code_names):
             return Lines(shell(with_option(self.command, "-n", str(trials))))
         if is_unsaved:

@@ -126,10 +126,11 @@ def read_samples(
     """
     file = locate(path, at, folder)
     if fio.is_fio(read_beginning(file.name)):
-        with at.blamed():
+        with at.blamed():  # Any InputError then names the key that refers to the file.
             text = "\n".join(load(file).lines)
             percentiles = fio.sync_percentiles(text, file.name)
         return fio.as_samples(percentiles), fio.maximum_fraction(text, percentiles)
+    # With `spaces=False`, "1 240" may be one number instead of two cells.
     samples = samples_in(tables_in(path, at, folder, spaces=False), wanted)
     samples.check_titles(range(len(samples.rows)))
     announce(samples.reading)
@@ -157,6 +158,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     if may_lack_rows and width == 1 and not table.file.is_json:
         rows = _insert_empty_rows(table, column.heading, rows)
     other_names = [name for i, name in enumerate(names) if i != column.at]
+    # Record the choice of column, and report if the user may have meant another one.
     method = checked_choice(table, column, [*other_names, *alternatives], wanted)
 
     unit = _choose_unit(table, column, wanted)
@@ -164,7 +166,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the time is missing", rows[0].line)
-    # The rows of other groups are not read, but may reveal the decimal separator.
+    # `unselected` rows belong to other groups of --per, but may reveal the decimal separator.
     all_cells = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
     reader = TimeReader(
@@ -179,7 +181,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         _check_unit(table, reader, values_ms)
         if 0 in values_ms and not wanted.trusts_rows:
             _check_zero(table, column, values_ms, timed_rows[values_ms.index(0)])
-        if wanted.column is None:
+        if wanted.column is None:  # A guessed column may hold timestamps, or no times at all.
             check_no_clock(table, names, timed_rows, column.at, values_ms)
             _check_heading(table, names, column)
         values_ms = _insert_failures(table, [cell for _, cell in cells], values_ms)
@@ -245,7 +247,7 @@ def _collect_cells(
     cells = []
     for index, (row, cell) in enumerate(zip(rows, texts, strict=True)):
         if index in failed and wanted.is_latency:
-            table.left_out["failed measurement"].append("")
+            table.left_out["failed measurement"].append("")  # It is counted, but has no label.
         elif index in failed:
             cells.append((row, "failed"))  # `NEVER` matches this, so the time becomes inf.
         elif cell == "-1" and not wanted.is_latency:
@@ -268,7 +270,8 @@ def _is_missing(cell: str) -> bool:
 
 def _choose_unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
     """Return the unit of bare numbers, from the heading, the option, a title or the baseline."""
-    if may_be_time(column.name):  # A name such as no_writes_s could also be a rate.
+    could_be_rate_or_seconds = may_be_time(column.name)  # as in no_writes_s
+    if could_be_rate_or_seconds:
         return seconds_if_confirmed(table, column, wanted)
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
@@ -334,7 +337,8 @@ def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], 
         )
     # A cluster can have no outage at all, but it cannot elect a leader instantly.
     is_outage = _OUTAGE_HEADING.search(column.name)
-    if not is_outage and not methods_in(table.comments):  # Trust a file from `raftfast measure`.
+    # A file from `raftfast measure` is trusted. Its comments state how it was measured.
+    if not is_outage and not methods_in(table.comments):
         criterion = quoted(f"{column.name or column.at + 1}=0")
         problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {criterion}"
         raise table.file.fail(f"{problem}; {remedy}", row.line)
@@ -391,7 +395,7 @@ def _are_batches(block_sizes: Sequence[int]) -> bool:
 
 def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
     """Report text that suggests more failed elections than the `failures` among the rows."""
-    left_out = table.left_out
+    left_out = table.left_out  # The unused text of the file, by its kind.
     around = [*left_out["title"], *left_out["comment"], *left_out["note"], *left_out["row"]]
     # `fields` holds summaries and the other fields of a JSON document, such as "failed: 3".
     texts = [text[:_REMARK_CHARACTERS_MAX] for text in (*table.fields, *around)]

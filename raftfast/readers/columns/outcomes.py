@@ -153,7 +153,8 @@ class Outcomes:
         """Return the rows that a value of --failed-if marks, or None if its column is missing."""
         heading, operator, value = criterion.group("heading", "operator", "value")
         if (column := column_named(heading, self.names)) is None:
-            # JSON records may have a field only if they failed, and a plain list has no fields.
+            # A missing column only causes a warning in a plain list of times, and in JSON, whose
+            # records may have the field only if they failed.
             is_needed = len(self.names) > 1 and not self.table.file.is_json
             problem = f"has no column {heading} for --failed-if {criterion[0]}"
             remedy = f"give --failed-if none, or name one of {listed(self.names)}"
@@ -170,6 +171,7 @@ class Outcomes:
         times_ms = self.times_ms.values()
         if not times_ms or any(cells[i] not in marks for i in self.times_ms):
             return False
+        # A heading such as "timeout", or the exit code of a killed leader, may describe the setup.
         is_ambiguous = bool(FAILURE.fullmatch(_topic(name))) or marks <= _KILLED
         vary = max(times_ms) > _LIMIT_SPREAD * min(times_ms)
         return is_ambiguous and vary and median(times_ms) > _IMMEDIATE_MS
@@ -178,7 +180,8 @@ class Outcomes:
         """Report a column that may mark further failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
         values = {cell for cell, _ in timed}
-        # Documented marks remain only if `_is_setting` took their column for a setting.
+        # Rows with documented marks are already in `failed`, unless the column marks every row and
+        # was taken for a setting, such as timeout=1. Warn about that guess.
         if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
             self._report_suspect(name, min(marks), "all rows")
             return set()
@@ -189,7 +192,7 @@ class Outcomes:
                 problem = f"column {name} seems to mark failures, and their times confirm it"
                 if not self.is_latency:
                     problem += f"; {_ORDINARY_REMEDY}"
-                self.table.report_ambiguity(problem)
+                self.table.report_ambiguity(problem, is_error=False)
                 return self._mark_rows(f"column {name}", cells, likely)
         self._report_best_suspect(name, timed, likely, has_failures=bool(failed))
         return set()

@@ -30,7 +30,7 @@ _SAMPLE_SIZE = 50
 
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
     load = partial(spec.scenario, point)
-    system = spec._real_system(point)
+    system = spec._real_system(point)  # The system that the point models, such as etcd.
     return Subject(
         spec.simulated(point), system, load=load, claim=claim, draws=False, is_point=True
     )
@@ -45,10 +45,6 @@ def point_subjects(
     *,
     drawing_timeouts: Collection[int] = (),
 ) -> dict[str, Subject]:
-    """Return the subjects by their names. With a `store`, they have trials and the given `depth`.
-
-    Only the points in `drawing_timeouts` have `draws` set.
-    """
     subjects = {}
     for point in sorted(set(points)):
         try:
@@ -64,9 +60,9 @@ def point_subjects(
 
 
 def _stored_trials(store: Store, point: int) -> Histograms | None:
-    with suppress(RaftfastError):  # A recommendation can be printed after its file is closed.
-        whole = store.whole(point)
-        return None if whole is None else whole.histograms()
+    with suppress(RaftfastError):  # The results file may be closed by the time a report prints.
+        finished_trials = store.whole(point)
+        return None if finished_trials is None else finished_trials.histograms()
     return None
 
 

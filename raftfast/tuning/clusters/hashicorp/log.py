@@ -192,8 +192,9 @@ class HashicorpLog:
                 self._add_late_error()
             elif b"raft" in line:
                 self.hosts.add(parse_host(line))
-        for at in sorted(self.process.relevant_offsets(block)):
-            self.process.add(block, at)
+        # Pass on the lines that may show that the process has started, is alive or has exited.
+        for offset in sorted(self.process.relevant_offsets(block)):
+            self.process.add(block, offset)
 
     def _sample_first_time(self, lines: Sequence[bytes]) -> None:
         for line in lines:
@@ -204,15 +205,15 @@ class HashicorpLog:
     def finish(self) -> None:
         """Complete `events`, `times_s` and `hosts`. Call this after the last block."""
         # Only now can the clock infer the year of the timestamps that lack it.
-        settled = self._clock.settled
-        events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
+        unix_time_s = self._clock.settled
+        events = [event._replace(at_s=unix_time_s(time)) for time, event in self._unsettled]
         self._unsettled.clear()
         self.hosts.update(event.host for event in events)
         self.hosts.discard("")
         steps_s = [b.at_s - a.at_s for a, b in pairwise(events)]
         if any(steps_s) and max(steps_s) <= 0:
             events.reverse()  # Log collectors export the latest line first.
-        self.times_s = [settled(time) for time in self._samples]
+        self.times_s = [unix_time_s(time) for time in self._samples]
         self.times_s += [event.at_s for event in events]
         if max(self.times_s, default=0.0) > _FIRST_RELEASE_S:
             self.times_s = [at_s for at_s in self.times_s if at_s > _FIRST_RELEASE_S]
@@ -270,7 +271,7 @@ class HashicorpLog:
         time = self._clock.read(line)
         level = _ERROR.search(line)
         if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
-            error = quote(line, level.end())
+            error = quote(line, level.end())  # The message after the log level.
             event = ServerEvent(
                 step_down.at_s, _error_kind(line), host=parse_host(line), error=error
             )
@@ -279,8 +280,8 @@ class HashicorpLog:
     def signs(self, campaigning: Spans, brief_s: Collection[float]) -> Iterator[Sign]:
         """Yield the signs of an outage, which say what state the member was in.
 
-        It "lacks" a leader, has "found" one, was a "brief" leader, has made a "start", or is merely
-        "alive".
+        It "lacks" a leader, has "found" one, was a "brief" leader that did not last, has made a
+        "start", or is merely "alive".
 
         `campaigning` holds the times shortly before any campaign, and `brief_s` the times at which
         brief leaders were elected.
@@ -318,7 +319,8 @@ class HashicorpLog:
             warned_s |= {event.peer: event.at_s for event in check}
             length_ms = min((event.silent_ms for event in first_warnings), default=0.0)
             is_late = length_ms > LATE_FACTOR * lease_ms
-            if is_late and not before_step_down.isdisjoint(first_warnings):
+            has_stepped_down = not before_step_down.isdisjoint(first_warnings)
+            if is_late and has_stepped_down:
                 earlier = by_writer.setdefault((check[0].host, check[0].part), [])
                 end_s = check[0].at_s
                 start_s = end_s - length_ms / 1000

@@ -62,7 +62,7 @@ def check_override(text: str, *, takes_lists: bool) -> None:
         problem = f"a list needs brackets; did you mean -p {quoted(f'{name}={bracketed}')}?"
         raise Origin(name, OVERRIDE).wrong(written, problem)
     if ambiguous(written) and takes_whole_numbers(settings.whole_key(full_key(name))):
-        return  # A number such as 1,500 has an error of its own.
+        return  # "1,500" probably has a thousands separator, which a later error explains.
     if can_be_listed(name, written):
         raise _several_values_error(name, written, text, takes_lists)
 
@@ -84,7 +84,7 @@ def _corrected_ranges(name: str, written: str) -> str | None:
     if values == written:
         return None
     key = full_key(name)
-    if name == "timeout":  # The error for this unknown key would lead to a second error.
+    if name == "timeout":  # No such key exists, so the hint corrects the name as well.
         name = "election"
     elif key in PART_KEYS:  # A part, such as the low end, takes no range.
         name = key.rpartition(".")[0]
@@ -113,14 +113,15 @@ def _is_valid(name: str, written: str) -> bool:
         key = full_key(name)
         value = parse_value(written, key, OVERRIDE)
         layer = from_keys({key: value}, source=OVERRIDE, folder=Path.cwd())
-        # The layer stores a part of a distribution under the key of the whole distribution.
+        # The layer maps full keys to values. It stores a part of a distribution under the key of
+        # the whole distribution.
         for whole_key, whole_value in layer.values.items():
             if key.startswith(f"{whole_key}."):  # A part, such as p99, must be a single time.
                 return isinstance(in_numbers(key="", value=value, is_time=True), int | float)
             # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
             if whole_key in PART_KEYS or is_parameter(whole_key) or settings.is_setting(whole_key):
                 return isinstance(whole_value, int | float)
-            parse_key_value(whole_key, whole_value, layer, files={})
+            parse_key_value(whole_key, whole_value, layer, files={})  # This raises if invalid.
     except InputError:
         return False
     return True

@@ -78,6 +78,7 @@ class NextValues:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
                 # `gain` is the largest fraction by which the winner is slower than the neighbour.
+                # Below ADVISED_GAIN, that is not worth another sweep.
                 if any(gap.gain > ADVISED_GAIN for gap in refinement.gaps):
                     return refinement
         return None
@@ -103,10 +104,10 @@ class NextValues:
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
-        # Suggest nothing if a wider sweep could not verify stability either.
+        # If the check for a lasting leader could not be made, a wider sweep could not make it.
         if recommendation.unchecked:
             return []
-        edges = open_edges(recommendation).items()
+        edges = open_edges(recommendation).items()  # Each key, with "smallest" or "largest".
         values = [f"a {_DIRECTIONS[end]} {short_name(key)}" for key, end in edges]
         if not values:
             return []

@@ -63,7 +63,7 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
         row = rows[i]
         left_out.append(_label(row, column.at) or row.text)
         if row.filled > 1:  # It has several non-empty cells.
-            table.fields.append(row.text)  # It may be a tally of failures, such as "failed 3".
+            table.fields.append(row.text)  # Keep it, as it may be a tally, such as "failed 3".
         is_text_among_samples = classifier.is_among_samples(i) and not is_number(
             row.cell(column.at)
         )
@@ -78,7 +78,7 @@ def _drop_repeated_headings(table: TextTable, column: ChosenColumn) -> list[Row]
     if column.heading is None:
         return table.rows
     matching = {i for i, row in enumerate(table.rows) if row.cell(column.at) == column.name}
-    if table.titles:
+    if table.titles:  # If the first table has a title above its heading, the others may, too.
         above = [table.rows[i - 1] for i in sorted(matching) if i > 0]
         table.sections |= {row.line: row.text for row in above if _is_title(row)}
     # If the heading is empty, the matching rows merely lack a time.
@@ -93,6 +93,8 @@ def _is_title(row: Row) -> bool:
 
 
 def _remedy(wanted: Wanted, edit: str) -> str:
+    # Latencies are named in a scenario file, and election times on the command line. Either option
+    # sets `trusts_rows`.
     option = 'rows = "all"' if wanted.is_latency else "--failed-if none"
     return f"to count the row, {edit} or add {option}, and otherwise delete it"
 
@@ -103,7 +105,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     def number_pattern(row: Row) -> tuple[bool, ...]:
         return tuple(map(is_number, row.cells[:width]))
 
-    wide_rows = [row for row in rows if row.cell(width)]
+    wide_rows = [row for row in rows if row.cell(width)]  # A cell beyond the row's end is "".
     if not wide_rows:
         return
     usual_patterns = {number_pattern(row) for row in rows if not row.cell(width)}
@@ -250,7 +252,7 @@ class _Classifier:
 
     def _is_remark(self, row: int, follows_summary: bool) -> bool:
         """Return whether an unnumbered row without a time is a remark."""
-        if unit_words(self._texts[row]):
+        if unit_words(self._texts[row]):  # It names a unit of time, as in "RTT (ms)".
             return False  # This may be a second heading, which changes the unit.
         if follows_summary:
             return True

@@ -373,6 +373,7 @@ class TimeReader:
         self._has_bare_numbers = "" in cell_units
         self._cell_units_ms = {TIMES_MS[name.lower()] for name in cell_units if name}
         numbers = [number for number, _ in parts]
+        # `decimal_mark` returns a separator only if the number proves it: "." for 1.5, not 1.500.
         has_point = all(map(_SIMPLE.fullmatch, numbers)) and "." in map(units.decimal_mark, numbers)
         self._decimal = "." if has_point else self._decimal_mark(sorted(parts), others, is_latency)
 

@@ -96,10 +96,10 @@ def summarise(
     elections, undated_changes = causes.elections()
     # A brief win is an election whose winner was deposed at once. It does not end an outage.
     logged_outages = list(_outages(logs, causes.brief_wins_s(), fewest_nodes, logged_ms))
-    patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
-    stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
+    first_campaign_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
+    stopped = shutdowns(events, size, logged_ms, logged_outages, first_campaign_s)
     all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
-    has_info = any(log.has_info for log in logs)
+    has_info = any(log.has_info for log in logs)  # Only lines at level INFO report elections.
     has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
         members=tuple(Member(f"server {i + 1}", None, None) for i in range(fewest_nodes)),
@@ -117,6 +117,7 @@ def summarise(
         days=days,
         leader_days=days if days and shows_leader else None,
         notes=tuple(notes),
+        # The fraction of the logged time in which the timeout was at least as long as it is now.
         share_at_timeout=float(logged_ms >= timers.current_ms),
         timeout_changed=logged_ms != timers.current_ms,
         lease_ms=timers.lease_ms,
@@ -126,8 +127,8 @@ def summarise(
         shutdowns=stopped,
         leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
         pre_vote=has_pre_vote or None,
-        vacancy=causes.vacancy(),
-        lacks_winners=lacks_servers,
+        vacancy=causes.vacancy(),  # Why the last leader's term ended, if no successor is logged.
+        lacks_winners=lacks_servers,  # Only its winner logs an election.
         is_timeout_bound=timers.is_bound,
         unreachable=_unreachable(servers, size),
         undated_changes=undated_changes,
@@ -158,7 +159,8 @@ def _infer_timers(
     is_bound = False
     if given_ms is None and logged_ms != default_ms:
         known_ms = logged_ms
-        # Only a punctual lease check shows the lease. A late check also fits any shorter lease.
+        # A leader logs a follower's silence when it checks its lease. Only a punctual check shows
+        # the length of the lease, because a late check also fits any shorter lease.
         is_late = min(silences_ms) > LATE_FACTOR * lease_ms
         is_bound = is_late and logged_ms > _MULTIPLIER_MS
     timers = _Timers(
@@ -192,7 +194,7 @@ def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
 
 
 def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachable, ...]:
-    """Return the followers that the last leader cannot reach, unless its log is outdated."""
+    """Return the followers that the last leader cannot reach, unless other logs end much later."""
     leader = max(servers, key=lambda server: server.last_led_s)
     if any(server.last_s > leader.last_s + COLLECTED_S for server in servers):
         return ()
@@ -224,11 +226,12 @@ def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
 def _outages(
     logs: Sequence[HashicorpLog], brief_s: Collection[float], nodes: int, timeout_ms: float
 ) -> Iterator[Outage]:
-    patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
+    patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000  # A leaderless follower campaigns by then.
     campaigns_s = [event.at_s for log in logs for event in log.events if event.kind == "campaign"]
     # Another campaign may follow the end of the logs.
     campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
     campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
+    # A *sign* shows that a member lacked a leader, had found one, had started or was merely alive.
     signs = [sign for log in logs for sign in log.signs(campaigning, brief_s)]
     covered = {
         log.source: Spans([(min(log.times_s), max(log.times_s))]) for log in logs if log.times_s

@@ -89,7 +89,7 @@ def _value_cells(trend: Trend, shown: Sequence[int]) -> list[str]:
     unit = Unit(unit_suffix(trend.metric))
     values = {}
     for point in trend.course:
-        value, lower_bound = trend.figures(point)
+        value, lower_bound = trend.figures(point)  # One of the two is None.
         values[point.version] = value_cell(trend.metric, value, lower_bound, unit)
     steps = {step.version: _step_cell(step, trend) for step in trend.steps if step.version in shown}
     step_width = max(map(len, steps.values()), default=0)
@@ -129,7 +129,7 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
         return ChangeCells("?")
     interval = UNKNOWN
     if trend.total:
-        # Prefer the interval of the ratio, converted to the metric's unit.
+        # Convert the ratio's interval to the metric's unit, or else use the difference's interval.
         interval = as_changes(first.value, trend.total.ratio_ci95) or trend.total.ci95
     cells = relative_change(trend.metric, first.value, last.value, interval)
     if last in trend.bounds:

@@ -87,7 +87,7 @@ def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
 
 def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
     """Return the joined lists of times, if there are any. Raises InputError without --per."""
-    if wanted.is_latency:
+    if wanted.is_latency:  # The file supplies a scenario's latencies or pauses, not election times.
         return None
     file = tables[0].file
     has_several_tables = len(tables) > 1
@@ -98,7 +98,9 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
             column = _choose_among([table], within or wanted).column
             if within:
                 column = column._replace(is_named=True)
-            # A short list such as rpc_ms that is not a table by itself may describe one election.
+            # In a file with one table, each record may be one election, and a list such as rpc_ms
+            # only its details. A name must then suggest elections by its words, not just by its
+            # unit.
             is_likely = may_hold_elections(column.name, unit_suffices=has_several_tables)
             is_time = column.is_named or (is_likely and not wanted.column)
             choice = Choice(table, column)
@@ -156,7 +158,8 @@ def _single_choice(choices: Sequence[Choice], wanted: Wanted) -> Choice:
     if len(choices) > 1:
         choices = [each for each in choices if not _has_only_statistics(each.table)] or choices
     choices = [each for each in choices if each.column.is_named] or choices
-    # A name such as no_writes_s could be a rate, so any other name is safer.
+    # `may_be_time` holds only for an ambiguous name such as no_writes_s, which is either a time in
+    # seconds or a rate. Prefer any other name.
     choices = [each for each in choices if not may_be_time(each.column.name)] or choices
     if len(choices) > 1:
         names = [choice.table.name for choice in choices]
@@ -201,6 +204,7 @@ def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
         _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
+        # Record the names of the tables that were not read.
         table.left_out["table"] += [name for name in all_names if name != table.name]
     if table.name and table.name != column.name:
         table.notes.insert(0, f"used the table named {table.name}")
@@ -283,7 +287,8 @@ def _is_convincing(table: TextTable, column: ChosenColumn) -> bool:
     if column.is_named:
         return not _may_be_timeouts(table)
     size = len(table.rows)
-    # A short list such as delays_ms may hold the values of a setting.
+    # A short list such as delays_ms may hold the values of a setting, so a name that has only a
+    # unit of time is convincing only for a longer list.
     return size > 2 and may_hold_elections(column.name, unit_suffices=size > 4)
 
 
@@ -295,8 +300,7 @@ def _seems_configured(table: TextTable, column: ChosenColumn) -> bool:
     # People also choose ranges such as [150, 151], and series such as [64, 128, 256].
     first, *others = values
     has_round_minimum = len(others) == 1 and first % 50 == 0 and others[0].is_integer()
-    has_divisor = bool(first and others)
-    are_multiples = has_divisor and all(value % first == 0 for value in others)
+    are_multiples = bool(first and others) and all(value % first == 0 for value in others)
     return has_round_minimum or are_multiples
 
 

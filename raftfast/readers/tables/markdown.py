@@ -200,7 +200,8 @@ def _add_failures(
             # neither, so their first two rows are not searched.
             body = section.rows[2:]
             rows = [_cells(file.lines[at]) for at in body]
-            # The reader of the samples looks for hidden failures in these two lists.
+            # `fields` takes counts such as "failed 2", and `strays` takes rows of failed runs.
+            # Both are later searched for failed elections that the times do not show.
             table.fields += _failure_counts(section.headings, rows)
             table.strays += _failed_runs(section, rows, timed_runs)
 
@@ -397,6 +398,8 @@ def _parse_table(
     comments = {at for at in text if file.lines[at].startswith("#")}
     table = split_table(_keep_lines(file, rows | comments), spaces=spaces)
     table.is_setup = all(_describes_setup(file, section) for section in sections)
+    # `sections` keeps all text by line, `titles` the text above the table, and `left_out` lists
+    # what was not read as rows.
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])

@@ -196,7 +196,9 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
-                if ROUGH in record:  # Earlier releases lacked this flag, so it comes last.
+                # ROUGH flags results from a small sample. It comes last, so that the columns of
+                # earlier releases keep their positions.
+                if ROUGH in record:
                     record[ROUGH] = record.pop(ROUGH)
                 records.append(record)
         return records
@@ -242,13 +244,14 @@ class _Query:
         if worst:
             reject_arguments("applies only to the best points", frontier=frontier)
             self.largest = not self.largest
+        # DERIVED are the ranges of timeouts and their parts, which are columns even if not swept.
         self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
         self.frontier = None if frontier is None else _second_column(result, frontier, self.by)
         self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
 
         # A filter either selects points by a key, or is a constraint on their results.
         filters = result.conditions(where)
-        keys = (*result.keys_swept, *DERIVED)  # Every sweep can derive the ranges and their parts.
+        keys = (*result.keys_swept, *DERIVED)
         self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
         self.has_constraints = len(self.key_filters) < len(filters)
         self.filtered_columns = [row_filter.column for row_filter in filters]
@@ -366,12 +369,12 @@ def _extra_columns(
     """Return the requested columns, or else the filtered columns and the default columns."""
     if requested is not None:
         names = requested
-    elif result.table.added:  # A sweep with stalls has added the stall metrics as columns.
+    elif result.table.added:  # Only a sweep with leader stalls has such added columns.
         names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
     else:
         names = [*filtered, *_default_columns(result.main_time)]
     columns = list(dict.fromkeys(result.column(name) for name in names))
-    # If some points have only rough stall metrics, `flagged` has the column that marks them.
+    # If some points' stalls were simulated with a small sample, `flagged` has a column for that.
     return columns + [name for name in result.table.flagged if name not in columns]
 
 
@@ -392,7 +395,7 @@ def _rows_with_bounds(
     """Return each point's row, with its name and the lower bounds of its unknown results."""
     needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
     needed += layout.ranges + layout.extra + query.filtered_columns
-    derived = [name for name in needed if name not in result.columns]
+    derived = [name for name in needed if name not in result.columns]  # These are not stored.
     rows = {
         row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
         for row in result.rows_of(points, derived)
@@ -520,6 +523,7 @@ def _groups(
         return [Group({}, points)], []
     if not result["point"].size:
         return [], []
+    # `meets` marks the places that pass the filters, and `columns` has the values of `per`.
     meets, (_point_numbers, *columns) = result.table.meet(key_filters, names=per)
     has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
     bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX

@@ -21,7 +21,10 @@ _SAME_LINK_FACTOR = 4.0
 
 
 def drop_unanswered_probes(pages: Sequence[Page]) -> None:
-    """Empty the lowest bucket of each link whose other end shows that it is slow."""
+    """Empty the lowest bucket of each link whose other end shows that it is slow.
+
+    A page is one member's /metrics. Its `round_trips` has a histogram for each peer.
+    """
     slow_ms: dict[tuple[str | None, str | None], float] = {}
     for page in pages:
         for peer in page.round_trips:
@@ -41,6 +44,7 @@ def drop_unanswered_probes(pages: Sequence[Page]) -> None:
 
 def _slow_round_trip_ms(page: Page, peer: str) -> float | None:
     """Return the round trip to a peer, if this end shows that the link is slow."""
+    # Estimate it from the histogram alone, without the user's measurements with ping.
     round_trip_ms = page.round_trip_ms(peer, pings_ms=()) or 0.0
     if round_trip_ms >= _SLOW_LINK_MS:
         return round_trip_ms

@@ -53,8 +53,9 @@ class Caption:
         filtered = {point_filter.column for point_filter in filters}
         held: dict[str, Any] = {}
         for axis in spec.parts.axes:
-            # Without a filter, a point outside the grid (`parts.points`) may have another value.
-            if not spec.parts.points or not filtered.isdisjoint(axis.keys):
+            # A point that is listed outside the grid may have any value, unless a filter stops it.
+            has_listed_points = bool(spec.parts.points)
+            if not has_listed_points or not filtered.isdisjoint(axis.keys):
                 held |= _single_values(axis, filters)
         others = [point_filter.text for point_filter in filters if point_filter.column not in held]
         return replace(self.holding(held), filters=others)

@@ -4,7 +4,8 @@ A metric's name is a column and a statistic, as in "election_ms.p99", or "rate."
 *row* compares one metric between the reference and another *side*. Its verdict is "lower",
 "higher", "same" or "undecided", and its `words` are a phrase such as "7.3 % faster". A *restricted
 mean* counts censored trials only up to the time limit. A *direct test* compares a side with the
-best side instead of the reference.
+best side instead of the reference. A `Metric` has `over_ms` if it is the rate of times over that
+deadline, and `winner` if it is the rate of that server's wins.
 """
 
 from __future__ import annotations
@@ -239,7 +240,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 def _clause(row: Comparison, main_time: str) -> _Clause:
     """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:  # The metric has fallen to 0.
+    if row._shown_words == NEVER_OBSERVED:  # A fall to 0 gets these words, and not "100 % less".
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")
@@ -345,7 +346,7 @@ class MetricColumn:
             # It does not matter which server wins an election, and a maximum is mostly noise.
             return [""] * len(self.costs)
         if direct_ties and metric.quantile and not self._is_first:
-            # No verdict stands beside this column, and the direct tests need no reference.
+            # The table has no verdict on a later percentile that the direct tests could contradict.
             return _marks(self.costs, direct_ties)
         return _marks(self.costs, _may_be_best(rows, self.costs, direct_ties))
 
@@ -506,7 +507,8 @@ def _may_be_best(
     ties = direct_ties or [side == best or side not in is_like_best for side in sides]
     tied_by_table = [side for side, is_like in is_like_best.items() if is_like and not ties[side]]
     if tied_by_table and any(row and Metric.of(row.metric).quantile for row in rows):
-        # A thin tail limits the p-value however large the gap is, so no side can be singled out.
+        # With few trials beyond a percentile, even a large gap can be undecided. The tie then says
+        # nothing about the order of the sides, so none is ruled out.
         return [True] * len(costs)
     # A side also ties if it costs the same as a tied side, or less than one that the table ties.
     tied_costs = set(compress(costs, ties))

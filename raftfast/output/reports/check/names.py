@@ -18,11 +18,13 @@ def short_titles(run: CheckRun) -> dict[str, str]:
     A guard, which is a generated variant of a scenario with a fault, is named after that fault.
     """
     titles = {part.title: part.title for part in run.parts}
-    guards = short_guard_names([checked.name for checked in run.checked])
-    for checked in run.checked:
-        if checked.entry.is_guard and checked.name in guards:
-            titles[checked.name] = guards[checked.name]
-    benchmarks = [part.title for part in run.benchmarks] + [name for name, _ in run.removed]
+    scenarios = run.checked
+    guards = short_guard_names([scenario.name for scenario in scenarios])
+    for scenario in scenarios:
+        if scenario.entry.is_guard and scenario.name in guards:
+            titles[scenario.name] = guards[scenario.name]
+    only_in_baseline = [name for name, _ in run.removed]
+    benchmarks = [part.title for part in run.benchmarks] + only_in_baseline
     return titles | dict(zip(benchmarks, short_names(benchmarks), strict=True))
 
 

@@ -78,7 +78,6 @@ def outlier_clauses(sides: Iterable[Elections]) -> list[str]:
 
 
 def outlier_notes(sides: Iterable[Elections]) -> list[str]:
-    """Return `outlier_clauses` as sentences."""
     return [f"{clause[0].upper()}{clause[1:]}." for clause in outlier_clauses(sides)]
 
 
@@ -105,6 +104,6 @@ def _longest_round_ms(times: Elections) -> float:
     """Return the time of the longest round, or inf if a summary does not state it."""
     if not times.method.is_summary:  # A summary has the statistics of each run, but no rounds.
         return times.sample.limit  # For measured times, this is the largest time.
-    # A summary has the time under "max", or under "longest" if it is not offered as a metric.
+    # A run's longest round is named "max" if users can choose it as a metric, or else "longest".
     # `value_ms` is inf for a missing name, so `min` selects the name that is present.
     return max(min(run.value_ms("max"), run.value_ms("longest")) for run in times.runs)

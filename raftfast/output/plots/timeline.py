@@ -89,7 +89,7 @@ _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
 
 _AXES_IN = WIDTH_IN - 0.6
 _CAPTION_IN = 0.95
-"""The minimum width of a caption, in inches."""
+"""The minimum width of a caption."""
 
 _TICK_GAP_IN = 0.55
 _POINTS_PER_INCH = 72
@@ -98,7 +98,7 @@ _EXPLAINED_MAX = 1000
 """The maximum number of events that a reader can step through in an HTML report."""
 
 _LINE_IN, _CHARACTER_IN = 0.135, 0.062
-"""The line height and the character width of small text, in inches."""
+"""The line height and the character width of small text."""
 
 
 class _PlacedCaption(NamedTuple):
@@ -414,8 +414,7 @@ class TimeAxis:
         return positions
 
     def position(self, at_ms: float) -> float:
-        """Return the position of a time. Times beyond either end of the axis are clamped to 0 or
-        1."""
+        """Return the position of a time, which is 0 before the axis and 1 after it."""
         return float(np.interp(at_ms, self.times, self._positions, right=1.0))
 
     def shows(self, at_ms: float) -> bool:

@@ -192,7 +192,7 @@ def _best_and_worst(effect: Effect) -> list[str]:
         return ["varies", ""]
     if not effect.difference or _may_be_chance(effect):
         return ["", ""]
-    shown = effect.relative or effect
+    shown = effect.relative or effect  # `relative` is the same effect, measured as a ratio.
     return [_values(shown.best), _values(shown.worst)]
 
 

@@ -77,6 +77,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
     table, (latencies, reading) = matrices[0]
     others = [other.name for other in tables if other is not table and not other.file.is_json]
+    # Tell the user what was read, and what was left out.
     announce(reading._replace(left_out={**reading.left_out, "table": others}))
     return latencies
 
@@ -229,7 +230,7 @@ def _latencies_by_pair(
         table=table, names=headings, rows=rows, column=column, times_ms=times_ms, is_latency=True
     )
     failed = outcomes.find_failures()
-    table.warn()
+    table.warn()  # This reports the ambiguities that reading the table has collected.
     latencies: dict[tuple[str, str], str] = {}
     from_column, to_column = endpoints
     for index, row in enumerate(rows):

@@ -35,8 +35,8 @@ def name_after_files(files: Files) -> Files:
         for path, benchmarks in files.items()
         if "" in benchmarks and benchmarks[""].method.tool
     }
-    # A folder's benchmark already has a full name, which came from the files in the folder.
-    # Keep such names, unless they fail to tell several paths apart.
+    # `full_name` is empty for a file. For a folder, it has come from the files in that folder, and
+    # is kept unless several paths have the same name.
     full_names = [times.method.full_name for times in nameless.values()]
     are_alike = len(full_names) > 1 and len(set(full_names)) == 1
     if are_alike or full_names == [""]:
@@ -45,7 +45,7 @@ def name_after_files(files: Files) -> Files:
 
     named = dict(files)
     for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
-        # A fallback name would match this benchmark if the sides had no name in common.
+        # If the sides share no name, they are matched by fallback names, here the empty name.
         method = replace(times.method, full_name=full_name, fallback_name="")
         name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}

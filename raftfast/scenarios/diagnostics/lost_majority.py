@@ -34,7 +34,7 @@ def loses_majority(scenario: Simulated) -> bool:
     spans = [_span(fault, events) for fault in faults if fault.at_ms is not None]
     repeated = [fault for fault in faults if fault.at_ms is None]
     if any(fault.for_ms is None and fault.do in _SILENCING for fault in repeated):
-        return True  # Without an end, such an event hits every server.
+        return True  # It repeats and never ends, so it eventually hits every server.
 
     background = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
     # The situation can only get worse when a fault starts, so other moments need no check.
@@ -95,7 +95,7 @@ def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
     if any(_splits_majority(event, len(voters), cluster.votes_needed) for event in events):
         return False
 
-    # If an event does not give the id of its server, assume that it hits one more voter.
+    # The initial crash, and each event that gives no id, is assumed to hit one more voter.
     unknown_losses = 1 if scenario.scenario.kind == "leader-crash" else 0
     for event in events:
         if isinstance(event.who, tuple):

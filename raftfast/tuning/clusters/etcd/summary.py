@@ -99,6 +99,7 @@ class EtcdSummary:
     Attributes:
         pages: The last page of each process. `all_pages` also has the earlier pages.
         ids: The current voters or, if no log lists them, all members that were not removed.
+        covered: The periods that each member's logs cover, by the member's id.
         lack: The error to report if stalls are needed, but the metrics lack a series for them.
     """
 
@@ -117,6 +118,7 @@ class EtcdSummary:
         self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
         self.pings_ms = pings_ms
         self.all_pages = pages
+        # A page from Prometheus has a history, whereas a /metrics page shows a single moment.
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)
@@ -187,7 +189,6 @@ class EtcdSummary:
         self.ids = frozenset(ends_s)
 
     def _covered(self) -> dict[str, list[tuple[float, float]]]:
-        """Return the periods that each member's logs cover, keyed by the member's id."""
         times = defaultdict(list)
         for log in self.logs:
             if log.span:
@@ -289,8 +290,10 @@ class EtcdSummary:
         days = timeline.leader_seconds(self.covered) / DAY_S
         last_leader = timeline.leader_at(math.inf) or _ANY_LEADER
         idle_s = logged.end_s - Spans(self.covered.get(last_leader, ())).end_s
+        # Logs that end within COLLECTED_S of each other were collected together. Without outages,
+        # the leader's log then ends early only because a healthy leader logs little.
         if days and idle_s < COLLECTED_S and not all_outages:
-            days += idle_s / DAY_S  # A healthy leader logs little.
+            days += idle_s / DAY_S
         return days
 
     def _with_metric_facts(self, members: list[Member], *, counts_stalls: bool) -> list[Member]:
@@ -331,7 +334,8 @@ class EtcdSummary:
             for failure in _unreachable_peers(logs, self._assumed_size):
                 is_learner = self.is_size_known and failure.member not in self.ids
                 is_follower = not is_learner and failure.member not in {leader, *self.removed}
-                if is_follower and failure.end_s > end_s - COLLECTED_S:
+                lasts_until_end = failure.end_s > end_s - COLLECTED_S
+                if is_follower and lasts_until_end:
                     yield failure
 
     def _hides_elections(self) -> bool:
@@ -428,7 +432,7 @@ class EtcdSummary:
             start_s, end_s = log.span
             if not log.campaigns_s:
                 yield from _implied_campaigns(log, start_s)
-            if not log.has_info:
+            if not log.has_info:  # Campaigns are then not logged, so use failed probes of peers.
                 failed = [
                     (at_s, peer) for at_s, peer in log.failed_probes if peer not in self.removed
                 ]
@@ -700,7 +704,7 @@ def _unreachable_peers(logs: Sequence[EtcdLog], size: int) -> list[Unreachable]:
         reports += [PeerReport(at_s, peer) for at_s, peer in log.failed_probes]
         reports += [PeerReport(at_s, peer, is_reached=True) for at_s, peer in log.reconnections]
     end_s = Spans(log.span for log in logs if log.span).end_s
-    # If the reader has skipped lines about probes, a gap between the reports means nothing.
+    # A gap of GAP_S between failed probes suggests a recovery, unless lines were skipped.
     gap_s = math.inf if any(log.skips_probes for log in logs) else GAP_S
     return still_unreachable(reports, end_s, size, gap_s)
 

@@ -252,3 +252,13 @@ def test_a_history_of_three_metrics_keeps_the_subjects_in_its_table(tmp_path, un
     text = run(tmp_path, "history baseline.json")[1]
     assert text.count("overall") == 1
     assert "% Use a timeout" in words(text)
+
+
+@pytest.mark.slow
+def test_a_new_collapse_is_named_although_an_outage_metric_is_off(tmp_path, untimed_checks):
+    thresholds = 'thresholds = { "longest_outage_ms.p99" = "off", "election_ms.mean" = "<= +1%" }'
+    (tmp_path / "raftfast.toml").write_text(f"{SMALL}nodes = 3\n{thresholds}\n", "utf-8")
+    assert run(tmp_path, "check --save baseline.json")[0] == 0
+    code, text = run(tmp_path, "check --allow-changed -p latency_ms=125")
+    assert code == 3
+    assert "No leader lasts in prod" in text and "--save" not in text

@@ -28,11 +28,8 @@ def lost_leader_breach(checked: CheckedScenario, reference: Reference) -> CheckR
 
 
 def is_accepted(checked: CheckedScenario) -> bool:
-    """Return whether the baseline has the same lost leader, or the user has turned outages off."""
-    before = checked.reference
-    if before is not None and before.leader_problem in (checked.record.leader_problem, COLLAPSE):
-        return True
-    return any(metric.startswith(OUTAGE_METRICS) for metric in checked.entry.off)
+    """Return whether the user saved the baseline although its leader did not last either."""
+    return checked.reference is not None and bool(checked.reference.leader_problem)
 
 
 def _was_known(problem: str, reference: Reference) -> bool:

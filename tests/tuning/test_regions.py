@@ -111,7 +111,7 @@ def test_a_peer_that_has_never_answered_has_no_round_trip(tmp_path):
 
 
 @pytest.mark.parametrize("stalled_ms", [[], [150] * 6])
-@pytest.mark.parametrize("connecting_ms", [0.08, 0.16, 4])
+@pytest.mark.parametrize("connecting_ms", [0.08, 0.16, 4, 15])
 def test_the_lowest_bucket_of_a_fast_link_holds_round_trips(tmp_path, connecting_ms, stalled_ms):
     probes_ms = dict.fromkeys(DIRECTIONS, [0.08, connecting_ms] * 500 + stalled_ms)
     assert all(0.05 <= link_ms <= 0.1 for link_ms in links_ms(tmp_path, probes_ms))

@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .etcd_metrics import Page
+from .etcd_metrics import Cumulative, Page
 
 _SLOW_LINK_MS = 1.0
 """A link that one end measures as this slow has no real round trips in the lowest bucket."""
-_SLOW_MEDIAN_MS = 10.0
-"""The same limit for the median. It is higher, because the median can be a probe that opens a
-connection with TLS."""
+_TYPICAL_QUANTILE = 0.4
+"""The quantile that shows whether a link is slow. It lies below the median, because half of the
+probes open a new connection, which takes long with TLS even on a fast link. It is not much lower,
+because this end can have zeros too."""
 _SAME_LINK_FACTOR = 4.0
 """The two ends of a link agree within this factor, although each bucket spans a factor of two."""
 
@@ -27,8 +28,8 @@ def drop_unanswered_probes(pages: Sequence[Page]) -> None:
     """
     slow_ms: dict[tuple[str | None, str | None], float] = {}
     for page in pages:
-        for peer in page.round_trips:
-            if round_trip_ms := _slow_round_trip_ms(page, peer):
+        for peer, probes in page.round_trips.items():
+            if round_trip_ms := _slow_round_trip_ms(probes):
                 slow_ms[page.member, peer] = round_trip_ms
 
     for page in pages:
@@ -42,12 +43,9 @@ def drop_unanswered_probes(pages: Sequence[Page]) -> None:
                 page.round_trips[peer] = answered
 
 
-def _slow_round_trip_ms(page: Page, peer: str) -> float | None:
-    """Return the round trip to a peer, if this end shows that the link is slow."""
-    # Estimate it from the histogram alone, without the user's measurements with ping.
-    round_trip_ms = page.round_trip_ms(peer, pings_ms=()) or 0.0
-    if round_trip_ms >= _SLOW_LINK_MS:
-        return round_trip_ms
-    # This end can have zeros too, if the network was closed when both members started.
-    median_ms = page.round_trips[peer].median_ms() or 0.0
-    return median_ms if median_ms >= _SLOW_MEDIAN_MS else None
+def _slow_round_trip_ms(probes: Cumulative) -> float | None:
+    """Return the median of one end's probes, if they show that the link is slow."""
+    histogram = probes.histogram()
+    if histogram is None or histogram.quantile_ms(_TYPICAL_QUANTILE) < _SLOW_LINK_MS:
+        return None
+    return probes.median_ms()

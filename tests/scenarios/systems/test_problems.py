@@ -214,7 +214,10 @@ def test_tune_and_rank_state_problems(rough_rates, tmp_path):
 
 
 @pytest.mark.parametrize("call", [raftfast.run, raftfast.sweep])
-def test_the_warning_comes_before_the_trials(call):
+def test_the_warning_comes_before_the_trials(monkeypatch, call):
+    # With such short timeouts, each sampled cluster calls the strategy thousands of times.
+    monkeypatch.setattr("raftfast.runs.timeout_samples._TRIALS", 4)
+
     def seconds(draw):
         return 0.15 + 0.15 * draw.u
 

@@ -37,6 +37,7 @@ def test_a_larger_baseline_turns_13_against_10_per_cent_into_a_breach(check):
     assert round(float(re.search(r"ms +\+([\d.]+) %", text)[1])) == 13
 
 
+@pytest.mark.slow
 @pytest.mark.follows("check again with more trials")
 @pytest.mark.parametrize("threshold", ['mean = "<= +10%"', 'mean = "<= 186"'])
 def test_a_large_baseline_or_an_absolute_threshold_needs_only_more_trials(check, threshold):

@@ -299,6 +299,7 @@ def test_names_and_the_order_of_scenarios_do_not_matter(here: Folder) -> None:
     assert "Nothing changed in 2 scenarios" in done.out
 
 
+@pytest.mark.slow
 def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
     gate = '[scenario.thresholds]\n"election_ms.p50" = "<= +5%"\n'
     here.save(LAN + gate)

@@ -109,6 +109,7 @@ def test_markdown_has_one_table(here: Folder) -> None:
     assert any("timeouts.election" in line and line.startswith("Changed: ") for line in lines)
 
 
+@pytest.mark.slow
 def test_json_is_what_github_action_benchmark_reads(here: Folder) -> None:
     lasting = '[[scenario]]\nname = "steady"\nscenario.kind = "steady"\nstop.duration_ms = 500\n'
     _slower(here, LAN + GATE + lasting)
@@ -153,6 +154,7 @@ def test_a_breach_without_a_json_entry_marks_the_first_entry(here: Folder, diges
     assert set(others) == {(None, None)}
 
 
+@pytest.mark.slow
 def test_junit_has_a_case_per_threshold(here: Folder) -> None:
     _slower(here, NAMED + GATE)
     assert here.check(*SLOWER, "--junit", "j.xml").code == 3

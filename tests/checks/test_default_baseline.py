@@ -42,6 +42,7 @@ def test_a_plain_check_uses_the_baseline_that_its_file_names(folder):
     assert raftfast.check(allow_changed=True).exit_code == 3
 
 
+@pytest.mark.slow
 def test_saving_accepts_a_change_and_the_option_overrides_the_key(folder):
     folder.save(NAMED)
     folder.write(NAMED + SLOWER)
@@ -137,6 +138,7 @@ def test_accepting_a_change_does_not_save_an_edit_that_the_next_check_lacks(fold
     assert done.out.endswith("  raftfast check --save b.json\n")
 
 
+@pytest.mark.slow
 def test_accepting_a_change_keeps_the_faults_that_name_the_scenarios(folder):
     faults = ["--scenario", "slow-disk", "--scenario", "leader-crash"]
     folder.save(NAMED, *faults)

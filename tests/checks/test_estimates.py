@@ -131,6 +131,7 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
     assert Meter(Scenario.preset("paper"), 10**12).measure().trials < 10**7
 
 
+@pytest.mark.slow
 def test_one_disturbed_turn_does_not_change_the_trials_of_the_baseline(monkeypatch):
     monkeypatch.setattr("raftfast.checks.baselines.throughput.TURN_S", 0.01)
     delays_s = iter([0.006])

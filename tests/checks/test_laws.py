@@ -118,7 +118,7 @@ def least_of(estimate):
     return getattr(estimate, "at_least", None) if estimate.value is None else estimate.value
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @each_seed
 def test_worse_simulated_elections_lower_no_percentile_and_mask_no_breach(rng, seed, monkeypatch):
     keys = limited(draw_keys(rng, seed), pick(rng, 230, 400, 4000))
@@ -336,7 +336,7 @@ def test_a_few_censored_trials_hide_no_rate():
         assert cut.estimate(metric).value == pytest.approx(whole.estimate(metric).value, abs=6e-4)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("metric", RATES)
 def test_a_limit_on_a_rate_does_not_hold_without_any_leader(tmp_path, untimed_checks, metric):
     keys = {"trials": 200, "limit_ms": 1500}

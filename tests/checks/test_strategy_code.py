@@ -71,7 +71,7 @@ def test_other_code_is_no_edit(run):
     assert "source" not in out + err
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.follows("is not loaded without --strategy")
 @pytest.mark.parametrize(
     ("key", "lenient"), [("", 0), ('strategy = "uniform"', 0), ('strategy = "9 * uniform_ms"', 3)]

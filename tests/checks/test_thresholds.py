@@ -166,6 +166,7 @@ def test_a_scenario_that_switches_off_the_common_thresholds_has_the_default() ->
 numbers = st.floats(-1e6, 1e6)
 
 
+@pytest.mark.slow
 @given(numbers, st.floats(0, 1e3), st.floats(0, 1e3), numbers, st.integers(1, 10_000))
 def test_only_an_interval_wholly_beyond_a_limit_breaches_the_limit(
     middle: float, below: float, above: float, bound: float, comparisons: int

@@ -104,6 +104,7 @@ def test_too_many_places_are_refused_with_a_list_that_works():
         cluster.replace(nodes=3)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("file", "old", "new", "words"),
     [

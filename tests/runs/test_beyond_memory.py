@@ -84,6 +84,7 @@ def test_an_interruption_while_a_chunk_is_counted_keeps_the_trials(monkeypatch, 
     assert result.digest == raftfast.run(trials=result.trials).digest
 
 
+@pytest.mark.slow
 @compiled
 def test_chunks_may_arrive_in_any_order():
     window = LARGE_CHUNK_MAX

@@ -140,6 +140,7 @@ def test_notes_without_equality_are_no_reason_for_a_warning():
 # The scenario's timeouts.
 
 
+@pytest.mark.slow
 def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
     keys = {"formula": FORMULA, "parameters.step": 20}
     baseline = Scenario.of({}, **keys)

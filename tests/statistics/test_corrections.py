@@ -69,7 +69,7 @@ def test_holm_rejects_what_the_step_down_procedure_rejects(ps, alpha):
     assert {i for i, p in enumerate(corrected) if p <= alpha} == rejected
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CORRECTIONS)
 @given(ps=ps_of_any)
 def test_a_correction_keeps_the_order_and_lowers_nothing(name, ps):

@@ -102,6 +102,7 @@ def test_an_end_without_an_order_statistic_is_none():
     assert summarise(values[:5])["ci95"]["p50"] is None
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(st.lists(times, min_size=1, max_size=400))
 def test_a_percentile_lies_in_its_interval(sample):
@@ -249,6 +250,7 @@ def test_equal_values_have_a_spread_of_exactly_zero():
     assert entry["ci95"] == {name: [0.1, 0.1] for name in ("mean", "p50", "p99")} | ends
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(times | st.just(math.nan), st.booleans()), max_size=30),
     times,

@@ -79,6 +79,7 @@ def test_independent_keys_give_the_same_tables_errors_and_configurations_as_whol
     assert compared > 3 * len(seeds(60))
 
 
+@pytest.mark.slow
 def test_numeric_axes_share_one_scenario_and_one_group(monkeypatch):
     axes = {
         "timeouts.parameters.k": [0, 40],

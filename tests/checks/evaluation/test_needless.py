@@ -94,6 +94,7 @@ def test_the_search_for_spikes_decides_the_status(elections, months, code, statu
     assert ("caused no election in 3 days" in result.words) == (status == "ok")
 
 
+@pytest.mark.slow
 def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
     monkeypatch.setattr(
         "raftfast.runs.long_run.needless.confirming_run", lambda *_: SpikeRun(30, 1.0)

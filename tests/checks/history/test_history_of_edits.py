@@ -78,6 +78,7 @@ def test_an_improvement_with_the_same_fault_is_reported():
     assert not history.notes
 
 
+@pytest.mark.slow
 def test_a_jump_among_small_rises_is_named_and_a_new_seed_is_no_step():
     edits = [*scales(1, 1.02, 1.04, 1.06, 1.4, 1.42), {"scale": 1.42, "seed": 2}]
     history = history_of(edits)

@@ -67,6 +67,7 @@ def test_presets_are_compared_across_five_regions_in_a_builtin_scenario(here, ca
         assert side["digest"] == run(scenario, trials=400).digest
 
 
+@pytest.mark.slow
 def test_a_file_applies_to_every_preset_and_a_preset_to_every_file(here, capsys):
     over = document(capsys, "etcd-3.4", "consul", "--file", "lan.toml", "-n", "50")
     varied = document(capsys, "lan.toml", "-L", "preset=etcd-3.4,consul", "-n", "50")
@@ -86,6 +87,7 @@ def test_options_choose_the_reference_and_the_seed_of_all_sides(here, capsys):
     assert {(side["trials"], side["seed"]) for side in found["sides"]} == {(77, 2)}
 
 
+@pytest.mark.slow
 def test_lists_vary_one_scenario_in_every_combination(here, capsys):
     lists = ["-L", "timeouts.timer=redraw,keep", "-L", "cluster.nodes=3,5"]
     found = document(capsys, "lan.toml", *lists, "-n", "50")
@@ -213,6 +215,7 @@ def test_equal_scenarios_need_no_correction(here, capsys):
     assert "give identical results" in said
 
 
+@pytest.mark.slow
 def test_until_decided_adds_trials(here, capsys):
     words = ["before.toml", "-L", "network.latency_ms={uniform=[1,5]},{uniform=[1,9]}"]
     words += ["--band", "0", "--metrics", "election_ms.p99.9"]
@@ -237,6 +240,7 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> str:
     return str(path)
 
 
+@pytest.mark.slow
 def test_points_of_a_sweep_can_be_compared(here, capsys, results):
     found = document(capsys, results, "--by", "network.loss")
     assert (found["by"], found["reference"], found["paired"]) == ("network.loss", "0.0", False)

@@ -111,6 +111,7 @@ def test_a_check_that_could_not_be_read_is_not_written(capsys):
     assert not Path("raftfast.toml").exists()
 
 
+@pytest.mark.slow
 def test_force_replaces_the_check_of_a_scenario():
     Path("cluster.toml").write_text(CLUSTER, "utf-8")
     words = ["init", "--check", "cluster.toml"]
@@ -252,9 +253,9 @@ def test_a_cluster_with_one_possible_leader_gets_no_guards(keys):
 @pytest.mark.parametrize(
     ("guard", "keys", "other_keys"),
     [
-        ("failover", ["kind=cold-start"], []),
-        ("stability without writes", ["writes_per_s=5"], []),
-        ("recovery from an isolation", ["pre_vote=off"], []),
+        pytest.param("failover", ["kind=cold-start"], [], marks=pytest.mark.slow),
+        pytest.param("stability without writes", ["writes_per_s=5"], [], marks=pytest.mark.slow),
+        pytest.param("recovery from an isolation", ["pre_vote=off"], [], marks=pytest.mark.slow),
         (
             "stability in a disk stall",
             ["writes_per_s=5", "writes_block=nothing"],
@@ -267,11 +268,13 @@ def test_a_guard_is_written_only_if_it_adds_something(guard, keys, other_keys):
     assert guard not in guards("etcd", *(f"-p{key}" for key in other_keys))
 
 
+@pytest.mark.slow
 def test_a_deaf_server_is_no_guard_if_the_cluster_already_has_no_leader_with_it():
     assert "stability with a deaf server" in guards("paper")
     assert "stability with a deaf server" not in guards("refloated-fixed")
 
 
+@pytest.mark.slow
 def test_explicit_keys_do_not_replace_the_fault_of_a_guard():
     plain = guards("etcd")
     explicit = guards("etcd", "-ppersist_ms=2", "-pkind=cold-start", "-pstop.on=committed")
@@ -289,7 +292,7 @@ class SlowsDown:
         return draw.uniform_ms + 0.1 * draw.low_ms * self.campaigns
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paper", "etcd"])
 @pytest.mark.parametrize(
     "strategy", [pytest.param(SlowsDown, marks=pytest.mark.slow), "uniform_ms + low_ms * term / 50"]
@@ -349,7 +352,7 @@ def test_the_slow_disk_guard_ends_with_the_failover():
     assert guards("cluster.toml")["failover with slow disks"].stop.on == "leader"
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["openraft-0.9.9", "openraft", "consul-1.19", "mongodb", "etcd"])
 @pytest.mark.parametrize("keys", ["", 'kind = "steady"\nduration_ms = 9000\nwrites_per_s = 5'])
 def test_a_generated_check_does_not_warn_of_its_guards(name, keys, capsys):
@@ -363,6 +366,7 @@ def test_a_generated_check_does_not_warn_of_its_guards(name, keys, capsys):
     assert "too long" not in output.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new"),
     [

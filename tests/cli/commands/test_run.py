@@ -282,6 +282,7 @@ def test_the_result_is_shown_when_the_samples_cannot_be_written(tmp_path: Path) 
 # stderr.
 
 
+@pytest.mark.slow
 def test_stderr_is_empty_off_a_terminal_unless_asked() -> None:
     assert raftfast("run", "-n", "100").stderr == ""
     for mode in ("plain", "bar"):

@@ -125,6 +125,7 @@ def test_columns_of_a_stored_distribution_match_the_trials(tmp_path, limit_ms):
             np.testing.assert_allclose(np.sort(kind), exact, **close)
 
 
+@pytest.mark.slow
 def test_groups_without_the_reference_are_counted(tmp_path):
     exclude = [{"cluster.nodes": 5, "network.loss": 0.0}]
     with swept(tmp_path, {**SPEC, "exclude": exclude}) as result:
@@ -157,6 +158,7 @@ def test_points_that_cannot_be_compared_are_rejected(tmp_path, spec, by, says):
         raftfast.compare(result, by=by)
 
 
+@pytest.mark.slow
 def test_progress_counts_groups(tmp_path):
     calls = []
     with swept(tmp_path) as result:

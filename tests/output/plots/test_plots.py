@@ -193,6 +193,7 @@ def test_other_values_and_named_points_have_a_row_each() -> None:
     assert axes.collections[1].get_offsets().tolist() == [[100 * x, i] for i, x in enumerate(rates)]
 
 
+@pytest.mark.slow
 def test_two_keys_are_a_heat_map() -> None:
     lists = ("cluster.nodes=3,5,7", "timeouts.election_ms=[1000,2000],[500,1000]")
     with swept(

@@ -91,6 +91,7 @@ def test_a_breach_without_a_percentage_is_written_in_its_row(result, text):
     assert [(label.get_text(), label.get_position()[1]) for label in axes.texts] == [(text, 0)]
 
 
+@pytest.mark.slow
 def test_many_breaches_with_similar_names_all_get_their_own_label():
     names = [f"a long name of a scenario, which has the number {i} in it" for i in range(30)]
     results = [breach(scenario=name, reference=1.0, value=2.0) for name in names]

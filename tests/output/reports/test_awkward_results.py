@@ -240,6 +240,7 @@ def test_an_open_interval_makes_no_point_as_good_as_the_best():
         assert "~" not in str(points) and "too few trials for a confidence" in str(points)
 
 
+@pytest.mark.slow
 def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
     sides, keys = ("paper", "uniform", "quick-retry"), {"nodes": 3, "trials": 10}
     assert " same" not in str(raftfast.compare("redpanda", "braft", n=8)).replace("the same", "")
@@ -279,6 +280,7 @@ def test_the_predicted_trials_settle_a_rate_of_zero():
     assert result(20 + result(20).more_trials).status == "ok"
 
 
+@pytest.mark.slow
 def test_one_event_in_the_baseline_is_not_treated_as_an_exact_rate(tmp_path):
     raftfast.check("etcd", n=500, save=(baseline := tmp_path / "b.json"))
     changed = {"n": 500, "latency": "80..120", "against": baseline, "allow_changed": True}
@@ -320,6 +322,7 @@ def test_the_bound_of_a_search_is_not_called_an_optimum():
     assert "The search tried no timeout below 800 ms" in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("asked", [{}, {"metrics": ["all"]}])
 def test_a_side_without_clients_does_not_win_on_lost_leases(asked):
     with raftfast.sweep(vary={"preset": ["etcd", "pd"]}, n=50, executor="threads") as points:

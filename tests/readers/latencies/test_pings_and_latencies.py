@@ -277,6 +277,7 @@ def test_ping_sequence_numbers_wrap(tmp_path: Path) -> None:
     assert read.answered == len(read.values_ms) / last
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(30))
 @given(st.lists(st.booleans(), min_size=2, max_size=60).filter(any), st.integers(0, 2**32))
 def test_ping_with_and_without_a_summary_agree(
@@ -397,6 +398,7 @@ def test_a_matrix_of_one_server_is_read(tmp_path: Path) -> None:
     assert matrix(tmp_path, "1e-6\n") == matrix(tmp_path, ",a\na,-\n") == ((0.0,),)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(30))
 @given(st.data(), st.integers(1, 6), st.sampled_from([",", ";", "\t", " "]), st.booleans())
 def test_a_matrix_is_read_exactly(

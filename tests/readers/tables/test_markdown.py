@@ -197,6 +197,7 @@ def rendered_rows(text):
     return rows
 
 
+@pytest.mark.slow
 def test_cells_are_those_that_github_renders(tmp_path):
     rng = random.Random(SEED)
     path = tmp_path / "report.md"

@@ -142,6 +142,7 @@ def test_with_writes_a_stall_deposes_the_leader_as_often_as_in_a_plain_run(name,
     assert expected.needless_per_month / MONTH_DAYS == pytest.approx(chance, abs=0.04)
 
 
+@pytest.mark.slow
 def test_every_preset_replaces_its_leaders():
     """Some presets lose their state in a crash, or have an unsafe quorum."""
     kinds = [constants.FAULT_CRASH, constants.FAULT_PAUSE, constants.FAULT_ISOLATE] * 3

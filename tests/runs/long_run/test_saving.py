@@ -44,7 +44,7 @@ KEPT = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", KEPT)
 def test_other_writes_are_kept_in_a_run_that_fits_the_budget(reason):
     original, advice = KEPT[reason]

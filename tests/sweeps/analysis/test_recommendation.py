@@ -161,6 +161,7 @@ def test_invalid_arguments_are_rejected(grid, arguments, message):
         grid.recommend(**arguments)
 
 
+@pytest.mark.slow
 def test_keys_that_vary_with_a_condition_are_conditions():
     tables = {"sweep": {VOTE: ["off", "on"]}, "zip": [{LATENCY: [1, 9], HEARTBEAT: [10, 20]}]}
     with swept(tables) as result:
@@ -216,6 +217,7 @@ def words(recommendation):
     return " ".join(str(recommendation).split())
 
 
+@pytest.mark.slow
 def test_each_row_has_the_values_of_its_worst_point(grid):
     points = list(grid.rows())
     for row in grid.recommend("mean", where="messages.mean<1e6").rows():

@@ -95,7 +95,7 @@ def test_a_rate_below_half_the_limit_needs_no_safer_value():
     assert "Refining found no better configuration." in text and "safer" not in text
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [

@@ -94,6 +94,7 @@ def write_shards_as(version, monkeypatch):
     raftfast.sweep("paper", "new.db", shard=(2, 2), **arguments).close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("shards", [["old.db", "new.db"], ["new.db", "old.db"]])
 def test_an_old_shard_that_replays_alike_merges_silently_and_keeps_its_version(
     shards, in_tmp_path, monkeypatch

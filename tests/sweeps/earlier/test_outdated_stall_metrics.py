@@ -56,16 +56,16 @@ def disk(longest_ms):
 @pytest.mark.parametrize(
     ("preset", "stalls", "keys", "is_outdated"),
     [
-        ("etcd", FREQUENT, {}, True),
-        ("etcd", RARE, {}, False),
-        ("etcd", (200, (100, 500)), {}, False),
-        ("etcd", (0, 0), disk(1200), True),
-        ("etcd", (0, 0), disk(500), False),
+        pytest.param("etcd", FREQUENT, {}, True, marks=pytest.mark.slow),
+        pytest.param("etcd", RARE, {}, False, marks=pytest.mark.slow),
+        pytest.param("etcd", (200, (100, 500)), {}, False, marks=pytest.mark.slow),
+        pytest.param("etcd", (0, 0), disk(1200), True, marks=pytest.mark.slow),
+        pytest.param("etcd", (0, 0), disk(500), False, marks=pytest.mark.slow),
         ("etcd", RARE, {"strategy": "rotating-followers"}, True),
-        ("paper", (20, (100, 1200)), {}, False),
+        pytest.param("paper", (20, (100, 1200)), {}, False, marks=pytest.mark.slow),
         ("paper", (0, 0), disk(500), True),
         ("paper", RARE, {"detector": "phi"}, True),
-        ("paper", RARE, {"detector": "ewma"}, False),
+        pytest.param("paper", RARE, {"detector": "ewma"}, False, marks=pytest.mark.slow),
         ("paper", RARE, {"detector": "ewma", "writes_per_s": 100}, True),
     ],
 )
@@ -89,6 +89,7 @@ def test_outdated_metrics_stay_if_their_file_of_stalls_is_gone(old_sweep):
         assert state(raftfast.sweep("old.db", trials=10)) == (OLD, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("formula", "is_outdated"),
     [("max(uniform_ms, 0.99 * previous_ms)", True), ("3 * gap_ms + 50 * u", False)],
@@ -106,6 +107,7 @@ def test_metrics_of_0_16_are_outdated_if_the_strategy_forgets_slowly(
     assert state(raftfast.sweep("a.db")) == (NEW if is_outdated else OLD, False)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("files", [["old.db", "rough.db"], ["rough.db", "old.db"]])
 @pytest.mark.parametrize(("stalls", "expected"), [(FREQUENT, NEW), (RARE, OLD)])
 def test_a_merge_prefers_a_precise_value_unless_it_is_outdated(
@@ -118,6 +120,7 @@ def test_a_merge_prefers_a_precise_value_unless_it_is_outdated(
         assert merged._store.meta.stall_metrics()[0][0] == expected
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("marks", "strategy", "is_outdated"),
     [

@@ -65,6 +65,7 @@ def test_whole_numbers_stay_whole() -> None:
     assert seeds == [2**60 + 1, 2**60 + 2, 2**60 + 3]
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(40))
 @given(
     start=st.integers(-1000, 1000),

@@ -24,6 +24,7 @@ def digests(*words):
     return [row["digest"] for row in csv.DictReader(done.stdout.splitlines())]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("part", "values"), [("p99", "20,60"), ("p50", "1,9"), ("max", "21,900")])
 @pytest.mark.parametrize("key", ["persist_ms", "latency_ms"])
 def test_an_option_gives_the_points_that_a_scenario_file_gives(key, part, values):
@@ -35,6 +36,7 @@ def test_an_option_gives_the_points_that_a_scenario_file_gives(key, part, values
     assert digests("a.db") == expected
 
 
+@pytest.mark.slow
 def test_an_option_can_change_another_part_than_the_sweep():
     Path("cluster.toml").write_text(f'preset = "etcd"\npersist_ms = {TIMES}\n', encoding="utf-8")
     varied = "-L", "persist_ms.p99=20,60"

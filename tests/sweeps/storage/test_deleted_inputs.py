@@ -109,6 +109,7 @@ def test_an_older_file_asks_for_the_lengths_only_if_a_point_needs_them():
     assert rows("half.db") == rows("whole.db")
 
 
+@pytest.mark.slow
 def test_an_older_shard_does_not_remove_the_lengths():
     sweep_and_delete_inputs(STALLS_FROM_FILE)
     forget_lengths(shutil.copy("half.db", "older.db"))

@@ -51,6 +51,7 @@ def digests_of_a_copy(path):
         return points["digest"].tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "name"),
     [

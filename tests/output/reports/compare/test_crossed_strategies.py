@@ -115,6 +115,7 @@ def test_the_trade_off_plot_does_not_magnify_equal_rates():
     assert bars == {price.expectation.interval("needless_per_month") for price in compared.prices}
 
 
+@pytest.mark.sampled
 @pytest.mark.follows("vary the same keys with")
 @pytest.mark.parametrize("names", [(), ("a", "b", "c", "d")])
 def test_a_comparison_in_python_refers_to_the_function(names):

@@ -202,6 +202,7 @@ def test_an_equally_fast_configuration_that_fails_is_explained(folder):
     assert re.search(r"x 500 \d+ cannot keep a leader >", text) and "rejected" not in text
 
 
+@pytest.mark.slow
 def test_a_reason_that_does_not_fit_into_one_line_stays_in_its_row(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "42")
     text = words(printed(folder, "sweep -L heartbeat=500,50 -n 100"))

@@ -52,6 +52,7 @@ def test_a_rejected_row_has_its_worst_condition(check, rates, passing_checks, mo
     assert [flaw.stability.needless_per_month for flaw in flaws] == [50, 50]
 
 
+@pytest.mark.slow
 def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(passing_checks, monkeypatch):
     def check(cluster, **_):
         return Stability(50.0 if cluster.timeouts.scale == 1 else 0.0)
@@ -80,6 +81,7 @@ def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_che
     assert Stability(200) in [flaw.stability for flaw in flaws]
 
 
+@pytest.mark.slow
 def test_a_row_that_misses_a_constraint_says_so_in_a_narrow_table(rough_rates):
     vary = {"scale": [1, 3], "nodes": [3, 5], "latency_ms": [1, 25]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, 300), trials=20) as result:

@@ -62,6 +62,7 @@ def store(path, text):
     execute(path, statement, (KEY, text, text_checksum(KEY, text)))
 
 
+@pytest.mark.slow
 def test_only_the_winner_is_checked_between_the_extremes(tasks, tmp_path):
     run_command(*SWEEP.split(), cwd=tmp_path)
     assert len(tasks) == len(set(tasks))
@@ -127,6 +128,7 @@ def test_top_leaves_a_file_alone_if_it_is_read_only_or_in_use(swept, path, obsta
     assert path.read_bytes() == before
 
 
+@pytest.mark.slow
 def test_an_interrupt_keeps_the_finished_checks(tasks, swept, path, monkeypatch):
     execute(path, "DELETE FROM meta WHERE key = ?", (KEY,))
 

@@ -184,7 +184,7 @@ def test_dead_followers_are_no_stall(tmp_path, peers):
             'pipelining replication: "{Voter b b:1}"',
         ),
         (VAULT, "failed to heartbeat to: peer={}", "b:1", "removed peer, stopping replication"),
-        pytest.param(ETCD, PROBE, "b2", "peer b2 became active", marks=pytest.mark.slow),
+        (ETCD, PROBE, "b2", "peer b2 became active"),
         (ETCD, PROBE, "b2", "removed member b2"),
     ],
 )

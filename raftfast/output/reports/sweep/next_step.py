@@ -41,7 +41,7 @@ class NextCommands:
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
         """Return a command that adds trials to an uncertain result, or else checks stability."""
         recommendation = self.recommendation
-        # If only a few configurations tie, a sweep of just these is the next step.
+        # If a small fraction of the configurations tie, a sweep of just these is the next step.
         if narrower := tied_sweep(recommendation, self.command):
             return narrower
         trials = recommendation.trials_to_settle

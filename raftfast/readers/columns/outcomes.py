@@ -18,8 +18,8 @@ replace a time, such as never or inf (`NEVER`). Capitals and separators in a hea
 and neither do affixes such as is_ or _reason.
 
 The values that mark a failure in a column are its "marks". A column that fits none of these rules
-can still be a suspect. It is reported, and rejects the file if the times of its marked rows look
-like those of aborted runs.
+can still be a suspect. It is reported, and may reject the file if the times of its marked rows
+look like those of aborted runs.
 """
 
 from __future__ import annotations

@@ -62,7 +62,7 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
     for i in sorted(summary_rows):
         row = rows[i]
         left_out.append(_label(row, column.at) or row.text)
-        if row.filled > 1:  # It has several non-empty cells.
+        if row.filled > 1:
             table.fields.append(row.text)  # Keep it, as it may be a tally, such as "failed 3".
         is_text_among_samples = classifier.is_among_samples(i) and not is_number(
             row.cell(column.at)

@@ -4,9 +4,10 @@
 must remain. Files often also have a short table of settings or summaries, whose numbers look like
 times. Most of this module keeps such a table from being read in place of the measurements.
 
-A column `is_named` if the user chose it or if it has a documented heading, such as failover_ms. If
-several JSON records each hold a list of times, the lists can be *joined* into one table.
-`table.outer` then has the fields of the record around each row, by which --per groups the rows.
+A column `is_named` if the user chose it, if the baseline was read from it, or if it has a
+documented heading, such as failover_ms. If several JSON records each hold a list of times, the
+lists can be *joined* into one table. `table.outer` then has the fields of the record around each
+row, by which --per groups the rows.
 """
 
 from __future__ import annotations
@@ -204,7 +205,6 @@ def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
         _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
     if not table.file.is_json:
-        # Record the names of the tables that were not read.
         table.left_out["table"] += [name for name in all_names if name != table.name]
     if table.name and table.name != column.name:
         table.notes.insert(0, f"used the table named {table.name}")

@@ -69,7 +69,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
 
     Round-trip times are halved, and a missing time is taken from the opposite direction.
     """
-    tables = tables_in(path, at, folder, spaces=True)  # "1 240" is two cells, not one number.
+    tables = tables_in(path, at, folder, spaces=True)  # A line such as "1 240" is two cells.
     # This skips each table that raises InputError, and raises only if all tables do.
     matrices = read_each_table(tables, lambda table: _read(table, round_trip))
     if len(matrices) > 1:
@@ -77,7 +77,6 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
     table, (latencies, reading) = matrices[0]
     others = [other.name for other in tables if other is not table and not other.file.is_json]
-    # Tell the user what was read, and what was left out.
     announce(reading._replace(left_out={**reading.left_out, "table": others}))
     return latencies
 

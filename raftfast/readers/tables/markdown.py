@@ -127,7 +127,7 @@ def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
 
     Tables with the same headings are pooled. Numbers outside the tables may form a further table.
     The text of a section belongs to all tables if the section has no times of its own.
-    With `spaces`, "1 240" is two cells and never one number.
+    With `spaces`, a line such as "1 240" is two cells instead of one number.
     """
     # Reject a file whose lines are too long, or that has too many cells.
     file.check_lines()

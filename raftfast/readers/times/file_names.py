@@ -36,7 +36,7 @@ def name_after_files(files: Files) -> Files:
         if "" in benchmarks and benchmarks[""].method.tool
     }
     # `full_name` is empty for a file. For a folder, it has come from the files in that folder, and
-    # is kept unless several paths have the same name.
+    # is kept unless there are several paths that all have the same name.
     full_names = [times.method.full_name for times in nameless.values()]
     are_alike = len(full_names) > 1 and len(set(full_names)) == 1
     if are_alike or full_names == [""]:

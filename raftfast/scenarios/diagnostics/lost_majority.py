@@ -34,7 +34,7 @@ def loses_majority(scenario: Simulated) -> bool:
     spans = [_span(fault, events) for fault in faults if fault.at_ms is not None]
     repeated = [fault for fault in faults if fault.at_ms is None]
     if any(fault.for_ms is None and fault.do in _SILENCING for fault in repeated):
-        return True  # It repeats and never ends, so it eventually hits every server.
+        return True  # Such a fault is assumed to take down every server eventually.
 
     background = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
     # The situation can only get worse when a fault starts, so other moments need no check.

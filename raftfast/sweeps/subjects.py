@@ -30,7 +30,7 @@ _SAMPLE_SIZE = 50
 
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
     load = partial(spec.scenario, point)
-    system = spec._real_system(point)  # The system that the point models, such as etcd.
+    system = spec._real_system(point)
     return Subject(
         spec.simulated(point), system, load=load, claim=claim, draws=False, is_point=True
     )

@@ -118,7 +118,7 @@ class EtcdSummary:
         self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
         self.pings_ms = pings_ms
         self.all_pages = pages
-        # A page from Prometheus has a history, whereas a /metrics page shows a single moment.
+        # A page has a history if it comes from regular scrapes, such as those of Prometheus.
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)

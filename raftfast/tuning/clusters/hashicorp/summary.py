@@ -81,8 +81,8 @@ def summarise(
     events = add_unnamed_files(identified={}, covered={}, files=files)
     servers = server_histories(logs)
 
-    # The simulated cluster has the smallest size that fits the leaders' lines. The files, or the
-    # voters that a server lists when it starts, can show that the real cluster is larger.
+    # The simulated cluster has the smallest odd size that fits the leaders' lines. The files, or
+    # the voters that a server lists when it starts, can show that the real cluster is larger.
     fewest_nodes = _fewest_nodes(logs)
     size = max(fewest_nodes, len(events), *(log.voters for log in logs))
     lacks_servers = len(servers) < size
@@ -128,7 +128,7 @@ def summarise(
         leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
         pre_vote=has_pre_vote or None,
         vacancy=causes.vacancy(),  # Why the last leader's term ended, if no successor is logged.
-        lacks_winners=lacks_servers,  # Only its winner logs an election.
+        lacks_winners=lacks_servers,  # A server without a log may have won elections.
         is_timeout_bound=timers.is_bound,
         unreachable=_unreachable(servers, size),
         undated_changes=undated_changes,

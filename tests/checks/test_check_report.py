@@ -10,6 +10,7 @@ import raftfast
 from raftfast.output.reports.check.history import HistoryReport
 from raftfast.output.reports.check.names import name_list
 from raftfast.output.reports.check.number_cells import relative_change, value_text
+from raftfast.sweeps.specs.key_changes import KeyChange
 from tests.support.command import environment, raftfast as command
 
 LIBRARY = """
@@ -262,3 +263,12 @@ def test_a_new_collapse_is_named_although_an_outage_metric_is_off(tmp_path, unti
     code, text = run(tmp_path, "check --allow-changed -p latency_ms=125")
     assert code == 3
     assert "No leader lasts in prod" in text and "--save" not in text
+
+
+@pytest.mark.parametrize(("key", "is_advised"), [("raftfast", False), ("cluster.nodes", True)])
+def test_only_an_edit_of_the_user_can_be_undone(tmp_path, untimed_checks, key, is_advised):
+    baseline = tmp_path / "baseline.json"
+    raftfast.check("paper", trials=20, save=baseline)
+    verdict = raftfast.check("paper", trials=20, against=baseline, thresholds={"mean": "<= 1"})
+    verdict._report.checked[0].changes.append(KeyChange(key, "1", "2", ("then", "now")))
+    assert ("Undo or adjust" in verdict._repr_html_()) == is_advised

@@ -28,14 +28,25 @@ class Background(threading.Thread, Generic[T]):
         super().__init__(daemon=True)
         self._work = work
         self.error: BaseException | None = None
-        self.ended = threading.Event()
+        self.has_ended = False
+        # An Event would not do. Ctrl-C in `Event.wait` can leave its lock held, and this thread
+        # would then wait forever to set it. Releasing a plain lock never waits.
+        self._running = threading.Lock()
+        self._running.acquire()
 
     def run(self) -> None:
         try:
             self._value = self._work()
         except BaseException as error:
             self.error = error
-        self.ended.set()
+        self.has_ended = True
+        self._running.release()
+
+    def wait(self, timeout_s: float) -> bool:
+        """Return whether the work has ended, as soon as it has or the time is up."""
+        if not self.has_ended:
+            self._running.acquire(timeout=timeout_s)
+        return self.has_ended
 
     def result(self) -> T:
         """Return the result of `work`, or raise its exception. The thread must have ended."""
@@ -80,9 +91,9 @@ def run_in_threads(
         for thread in threads:
             thread.start()
         for thread in threads:
-            while not thread.ended.is_set() and not any(other.error for other in threads):
+            while not thread.has_ended and not any(other.error for other in threads):
                 # Avoid `join`: after Ctrl-C in it, Python 3.11 marks a live thread as ended.
-                thread.ended.wait(POLL_S)
+                thread.wait(POLL_S)
                 poll()
         poll()  # The last thread may have ended just after the previous call.
     finally:

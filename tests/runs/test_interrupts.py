@@ -1,6 +1,8 @@
 """Ctrl-C always ends the work, and a run keeps its trials unless a second Ctrl-C follows."""
 
+import itertools
 import signal
+import sys
 import threading
 import time
 from contextlib import suppress
@@ -10,6 +12,7 @@ import pytest
 import raftfast
 from raftfast._util.interrupts import run_in_threads
 from raftfast.runs.batch import run_batch
+from tests.support.time_limits import PATIENCE_S
 
 
 @pytest.mark.parametrize("is_repeated", [False, True])
@@ -71,3 +74,23 @@ def test_the_last_progress_follows_the_end_of_the_work():
 
     run_in_threads([work], lambda: None, poll)
     assert seen == [0, 1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("step", range(16))
+def test_an_interrupt_at_any_step_of_a_wait_lets_the_threads_end(step):
+    stopped = threading.Event()
+    steps = itertools.count()
+
+    def interrupt(frame, event, argument):
+        if next(steps) == step:
+            raise KeyboardInterrupt
+
+    def wait_for_a_task():
+        with suppress(KeyboardInterrupt):
+            run_in_threads([stopped.wait], stopped.set, poll=lambda: sys.setprofile(interrupt))
+
+    caller = threading.Thread(target=wait_for_a_task, daemon=True)
+    caller.start()
+    caller.join(PATIENCE_S)
+    assert not caller.is_alive()

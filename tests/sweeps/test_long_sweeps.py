@@ -201,7 +201,7 @@ def test_an_interrupted_block_is_continued(tmp_path, monkeypatch, has_events):
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
         if not has_events:
             released = namedtuple("Begun", "version first trials samples")
-            patch.setattr("raftfast.sweeps.points.Begun", lambda *fields: released(*fields[:4]))
+            patch.setattr("raftfast.sweeps.points.Begun", lambda events, **old: released(**old))
         patch.setattr(Worker, "run", cut_short)
         patch.setattr(Worker, "stop", lambda _: stopped.set())
         raftfast.sweep(spec, path, jobs=1, executor="threads", progress=interrupt)

@@ -99,7 +99,7 @@ def test_a_heading_calls_the_key_election_ms_the_election_timeout():
         assert tables(report)[0].header[0] == "election timeout"
 
 
-@pytest.mark.follows("to measure them, use --stalls own", "compare the scenarios with --stalls own")
+@pytest.mark.follows("--stalls own")
 def test_compare_says_that_its_trials_leave_out_repeated_stalls():
     scenario = raftfast.Scenario.of("paper", nodes=3, event=[HOURLY])
     Path("cluster.toml").write_text(scenario.to_toml())

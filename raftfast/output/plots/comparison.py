@@ -44,15 +44,12 @@ _METRICS_MAX = 6
 _VALUES_MAX = 20
 _LABEL_MAX = 24
 _COLUMNS = 2
-_VECTOR_DOTS_MAX = 2000
-"""More dots are drawn as a bitmap."""
 _PANELS_MAX = 5
 _INTERVALS_MAX = 30
 """The largest number of intervals in all panels beside the distributions."""
 _NAME_MAX = 21
 """The longest name of a side in the title or the axis label of such a panel."""
 _LEGEND_CHARACTERS = 100
-_LEGEND_COLUMNS_MAX = 4
 _FAILOVER_TITLES = {"failover_ms": "mean failover (ms)", "failover_tail_ms": "slowest 10 % (ms)"}
 
 
@@ -94,7 +91,7 @@ def draw_differences(
             c=FAINT,
             alpha=0.4,
             linewidths=0,
-            rasterized=len(dots) > _VECTOR_DOTS_MAX,
+            rasterized=len(dots) > 2000,
         )
     for i, (value, low, high) in differences.items():
         if value is not None:
@@ -226,7 +223,7 @@ def draw_comparison(
     metrics = _panel_metrics(compared)
     names = shorten_all([label(side.name) for side in compared.sides], _LEGEND_CHARACTERS)
     entry_characters = max(map(len, names)) + 8
-    legend_columns = max(1, min(_LEGEND_COLUMNS_MAX, _LEGEND_CHARACTERS // entry_characters))
+    legend_columns = max(1, min(4, _LEGEND_CHARACTERS // entry_characters))
     legend_height_in = 0.2 * len(names) / legend_columns
     panel_height_in = 0.75 + 0.12 * len(compared.pairs)
     height_in = 1.6 + legend_height_in + max(3.2, len(metrics) * panel_height_in)

@@ -80,7 +80,6 @@ _FATES: dict[str, dict[str, Any]] = {
     "lost": {"marker": "x", "color": "#999999", "markersize": 4},
     _LATE: {"marker": "s", "color": INK, "markersize": 5, "markerfacecolor": "white"},
 }
-_TIMER = GRID
 _TIMER_LABEL = "time left until an election"
 _LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_DISRUPTIONS)
 
@@ -102,9 +101,7 @@ _LINE_IN, _CHARACTER_IN = 0.135, 0.062
 
 
 class _PlacedCaption(NamedTuple):
-    """The horizontal position of a caption's time, the caption's left edge, and its text."""
-
-    x: float
+    x: float  # The position of the caption's time.
     left: float
     lines: list[str]
     has_heading: bool
@@ -254,7 +251,7 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], scale: TimeAxis) ->
         height = _TIMER_HEIGHT * remaining_ms / (timer.expires_ms - timer.from_ms or 1.0)
         base = timer.server - _ROLE_HEIGHT / 2
         areas.append([(x[0], base), *zip(x, base - height, strict=True), (x[-1], base)])
-    how: dict[str, Any] = {"facecolor": _TIMER, "linewidth": 0, "zorder": 0.5}
+    how: dict[str, Any] = {"facecolor": GRID, "linewidth": 0, "zorder": 0.5}
     axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
 
 

@@ -125,11 +125,10 @@ def _is_delimiter_row(line: str, header_row: str) -> bool:
 def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
     """Return the tables of a file for which `has_markdown_table` holds, named by their titles.
 
-    Tables with the same headings are pooled. Numbers outside the tables may form a further table.
+    Numbers outside the tables may form a further table.
     The text of a section belongs to all tables if the section has no times of its own.
     With `spaces`, a line such as "1 240" is two cells instead of one number.
     """
-    # Reject a file whose lines are too long, or that has too many cells.
     file.check_lines()
     file.check_cells(sum(line.count("|") for line in file.lines))
     file = replace(file, lines=_plain_lines(file.lines))
@@ -398,8 +397,8 @@ def _parse_table(
     comments = {at for at in text if file.lines[at].startswith("#")}
     table = split_table(_keep_lines(file, rows | comments), spaces=spaces)
     table.is_setup = all(_describes_setup(file, section) for section in sections)
-    # `sections` keeps all text by line, `titles` the text above the table, and `left_out` lists
-    # what was not read as rows.
+    # `table.sections` keeps all text by line, `table.titles` the text above the table, and
+    # `table.left_out` lists what was not read as rows.
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])

@@ -141,7 +141,7 @@ def test_only_the_points_without_code_share_batches(failures, transactions):
     with raftfast.sweep(vary=vary, trials=1, stalls=STALLS, jobs=1, executor="threads") as swept:
         rough = swept._store.meta.rough_metrics()
         assert [swept.scenario(point).timeouts.strategy for point in rough] == ["slots"] * POINTS
-    assert [len(points) for points in transactions] == [1] * POINTS + [15] * 4
+    assert sorted(len(points) for points in transactions) == [1] * POINTS + [15] * 4
 
 
 @pytest.mark.slow

@@ -188,7 +188,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     if may_lack_rows:
         _check_remarks(table, rows, failures=len(cells) - len(timed))
     _check_criteria(table, wanted)
-    table.warn()
+    table.warn()  # `report_ambiguity` has only collected its warnings so far.
 
     name = names[column.at] if other_names or column.name else None
     reading = Reading(
@@ -307,6 +307,7 @@ def _halve_round_trips(
 
 def _check_heading(table: TextTable, names: Sequence[str], column: ChosenColumn) -> None:
     """Raise InputError if the heading of a guessed column does not name an election time."""
+    # `is_named` means that the user chose the column, or that its heading is a documented one.
     if not column.is_named and (reason := non_time_reason(table, column.name)):
         remedy = f"confirm it with --column {as_option(names, column.at)}"
         raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
@@ -384,7 +385,7 @@ def _insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -
 
 
 def _are_batches(block_sizes: Sequence[int]) -> bool:
-    """Return whether blocks of times are of equal size. A round size may have any last block."""
+    """Return whether all blocks are equal in size. After multiples of 5, the last may differ."""
     *sizes, last_size = block_sizes
     if len(set(sizes)) != 1:
         return False

@@ -1,4 +1,7 @@
-"""Keeps one very slow round, such as that of a cold start, out of a benchmark's mean."""
+"""Keeps one very slow round, such as that of a cold start, out of a benchmark's mean.
+
+A *round* is one time that a benchmark tool reports. A *side* is one of the compared versions.
+"""
 
 from __future__ import annotations
 

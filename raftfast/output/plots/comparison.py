@@ -64,8 +64,9 @@ def draw_differences(
 ) -> None:
     """Draw each row's difference from the reference, from top to bottom.
 
-    `styles` has the number of each row's line style. `dots` are the individual differences behind
-    the averages, each with its row index. `margin` is a fraction of the range of the differences.
+    A row is None if its side lacks the metric. `styles` has the number of each row's line style.
+    `dots` are the individual differences behind the averages, each with its row index. `margin` is
+    a fraction of the range of the differences.
     """
     factor = 100.0 if is_rate(metric) else 1.0
     differences = {i: _scaled_difference(row, factor) for i, row in enumerate(rows) if row}

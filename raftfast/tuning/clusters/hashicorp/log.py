@@ -74,7 +74,8 @@ _CONTACT = re.compile(
 )
 _ADDRESS = rb"([\w.:\[\]-]+:\d+)"
 _LEADER = re.compile(rb'\b[Ll]eader(?:-address)?[\\":=]+ ?[\\"]*' + _ADDRESS)
-# These patterns match text, JSON, and the text of versions without server ids.
+# These patterns match text, JSON, and the text of versions without server ids. In text, a server
+# appears as "{Voter ID ADDRESS}", and "oter" also matches "Nonvoter".
 _PEERS = {
     "newer": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer'),
     "reached": re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|to peer ' + _ADDRESS),
@@ -137,6 +138,7 @@ class ServerEvent(NamedTuple):
     term: int = 0
     """The term that the writer campaigns for or has won, or 0 if it is unknown."""
     address: str = ""
+    """The writer's own address, if the line states it."""
     host: str = ""
     error: str = ""
     part: int = 0

@@ -56,7 +56,7 @@ _ROLES: dict[str, dict[str, Any]] = {
     "leader": {"facecolor": COLOURS[0]},
     "down": MISSING,
 }
-_DISRUPTIONS: dict[str, dict[str, Any]] = {
+_TROUBLES: dict[str, dict[str, Any]] = {
     "paused": {"facecolor": COLOURS[3], "alpha": 0.3},
     "writing": {"facecolor": COLOURS[5], "alpha": 0.3},
     "cut off": {"facecolor": COLOURS[1], "alpha": 0.15},
@@ -81,7 +81,7 @@ _FATES: dict[str, dict[str, Any]] = {
     _LATE: {"marker": "s", "color": INK, "markersize": 5, "markerfacecolor": "white"},
 }
 _TIMER_LABEL = "time left until an election"
-_LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_DISRUPTIONS)
+_LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
 
 _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
 """The heights of the bars, as fractions of the lane height."""
@@ -120,7 +120,8 @@ def draw_timeline(transcript: Transcript) -> Figure:
     )
     caption_lines = max((len(caption.lines) for caption in captions), default=0)
     height_in = 1.9 + _LINE_IN * caption_lines + 0.42 * shown.servers
-    figure = new_figure(shown.finding, transcript.heading + _omissions(shown, captions), height_in)
+    subtitle = transcript.heading + _omissions(shown, captions)
+    figure = new_figure(shown.finding, subtitle, height_in)
     if has_given_axes():
         axes = legend_axes = new_panels(figure)
     else:
@@ -132,7 +133,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
     if not has_given_axes():  # The captions need the full width, and the room of the title.
         _draw_captions(axes, captions, caption_lines)
     _draw_timers(axes, shown.timers, scale)
-    _draw_stretches(axes, shown.troubles, _DISRUPTIONS, _TROUBLE_HEIGHT, scale)
+    _draw_stretches(axes, shown.troubles, _TROUBLES, _TROUBLE_HEIGHT, scale)
     _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, scale)
     _draw_messages(axes, list(_visible_messages(shown, scale)), scale)
     _explain_events(axes, transcript, scale)
@@ -206,7 +207,7 @@ def time_axis(shown: Timeline) -> TimeAxis:
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
-    # Collapse gaps that are long relative to the timeline or a timeout, but not message delays.
+    # Fold gaps that are long relative to the timeline or a timeout, but not message delays.
     timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
     delays_ms = [message.to_ms - message.from_ms for message in messages]
@@ -251,8 +252,8 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], scale: TimeAxis) ->
         height = _TIMER_HEIGHT * remaining_ms / (timer.expires_ms - timer.from_ms or 1.0)
         base = timer.server - _ROLE_HEIGHT / 2
         areas.append([(x[0], base), *zip(x, base - height, strict=True), (x[-1], base)])
-    how: dict[str, Any] = {"facecolor": GRID, "linewidth": 0, "zorder": 0.5}
-    axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **how))
+    look: dict[str, Any] = {"facecolor": GRID, "linewidth": 0, "zorder": 0.5}
+    axes.add_collection(PolyCollection(areas, label=_TIMER_LABEL, **look))
 
 
 def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> None:
@@ -272,9 +273,9 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> No
         lanes_crossed[late] -= 0.5 * np.sign(lanes_crossed[late])
         ends = starts + vectors
         lines = np.stack([starts, ends], axis=1)
-        how: dict[str, Any] = {"color": colour, "zorder": 3}
+        look: dict[str, Any] = {"color": colour, "zorder": 3}
         axes.add_collection(
-            LineCollection(list(lines), label=kind, linestyle=dashes, linewidth=width, **how)
+            LineCollection(list(lines), label=kind, linestyle=dashes, linewidth=width, **look)
         )
         # Arrows cannot be dashed, so draw them too thin to see and use only their heads.
         axes.quiver(
@@ -288,7 +289,7 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> No
             headwidth=360,
             headlength=420,
             headaxislength=360,
-            **how,
+            **look,
         )
         for fate, mark in _FATES.items():
             if kind != "heartbeat" and fate in fates:
@@ -309,13 +310,13 @@ def _draw_times(axes: Axes, scale: TimeAxis) -> None:
     axes.set_xlabel("time (ms), not to scale")
     for begin_ms, end_ms in scale.folds:
         begin, end = scale.position(begin_ms), scale.position(end_ms)
-        how: dict[str, Any] = {"transform": axes.get_xaxis_transform(), "zorder": 5}
-        axes.plot([begin, end], [0, 0], "w:", linewidth=2, clip_on=False, **how)
+        look: dict[str, Any] = {"transform": axes.get_xaxis_transform(), "zorder": 5}
+        axes.plot([begin, end], [0, 0], "w:", linewidth=2, clip_on=False, **look)
         text = f"{end_ms - begin_ms:,.0f} ms"
         if (end - begin) * _AXES_IN > len(text) * _CHARACTER_IN + 0.1:
-            how |= {"ha": "center", "va": "center", "fontsize": 8, "color": FAINT}
-            how["bbox"] = {"facecolor": "white", "edgecolor": "none", "pad": 1}
-            axes.text((begin + end) / 2, 0, text, **how)
+            look |= {"ha": "center", "va": "center", "fontsize": 8, "color": FAINT}
+            look["bbox"] = {"facecolor": "white", "edgecolor": "none", "pad": 1}
+            axes.text((begin + end) / 2, 0, text, **look)
 
 
 def _lay_out(captions: list[Caption], scale: TimeAxis) -> list[_PlacedCaption]:
@@ -415,7 +416,7 @@ class TimeAxis:
         return float(np.interp(at_ms, self.times, self._positions, right=1.0))
 
     def shows(self, at_ms: float) -> bool:
-        """Return whether a time is on the axis, outside the collapsed gaps."""
+        """Return whether a time is on the axis, outside the folds."""
         return any(begin <= at_ms <= end for begin, end in self.scenes)
 
 

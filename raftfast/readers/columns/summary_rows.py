@@ -4,6 +4,9 @@ A summary is recognised by its label, or by a value that equals a statistic of t
 label such as "max" could also name a server, so its value must match as well. `STATISTIC_OR_NAME`
 matches such labels, and `STATISTIC` the unambiguous ones, such as "mean". `NEVER` matches a cell
 for an election without a leader, such as "timeout".
+
+A table records what is dropped. Its `left_out` is shown to the user, and its `fields` and `strays`
+are later searched for signs of failed elections. `column.at` is the index of the samples' column.
 """
 
 from __future__ import annotations
@@ -62,14 +65,14 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
     for i in sorted(summary_rows):
         row = rows[i]
         left_out.append(_label(row, column.at) or row.text)
-        if row.filled > 1:
-            table.fields.append(row.text)  # Keep it, as it may be a tally, such as "failed 3".
+        if row.filled > 1:  # A row with several non-empty cells may be a tally, such as "failed 3".
+            table.fields.append(row.text)
         is_text_among_samples = classifier.is_among_samples(i) and not is_number(
             row.cell(column.at)
         )
         # `sections` holds the titles of further tables, by their line.
         if is_text_among_samples and row.line not in table.sections:
-            table.strays.append(row.text)  # It may stand for a failed election.
+            table.strays.append(row.text)
     return [row for i, row in enumerate(rows) if i not in summary_rows]
 
 

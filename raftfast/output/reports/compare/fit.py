@@ -110,10 +110,10 @@ def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
     return [*opening, [quantiles], [distance]]
 
 
-def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
+def _estimable(compared: MeasuredComparison) -> list[MeasuredQuantile]:
     """Return the quantiles, without the p99 if a sample is too small for its interval."""
-    fewest = min(fit.measured, fit.simulated)
-    return [row for row in fit.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
+    fewest = min(compared.measured, compared.simulated)
+    return [row for row in compared.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
 
 
 def _to_dict(fit: Fit) -> dict[str, Any]:
@@ -182,7 +182,8 @@ class FitReport(Report):
         sides = {}
         for fit in self.fits:
             for name, times in fit.times.items():
-                label = name if is_shared or name == fit.path else f"{name} for {fit.path}"
+                is_measured = name == fit.path
+                label = name if is_shared or is_measured else f"{name} for {fit.path}"
                 sides[label] = times
         sizes = (f"{name}: {counted(side.sample.size, 'value')}" for name, side in sides.items())
         items = [item for section in self.document().sections for item in section]
@@ -196,7 +197,10 @@ class ChangesReport(FitReport):
 
     @property
     def shares(self) -> list[tuple[str, str, Difference]]:
-        """Each file, scenario and comparison of the fractions of stalls that changed the leader."""
+        """Each file, scenario and comparison of the fractions of stalls that changed the leader.
+
+        The comparison's `value` is the measured fraction, and its `reference` the simulated one.
+        """
         return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
@@ -235,61 +239,61 @@ def _quantile_row(row: MeasuredQuantile) -> list[str]:
     return [CodeText(row.name), *values, between(row.difference_ci95, places)]
 
 
-def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> Iterator[str]:
+def findings(compared: MeasuredComparison, limit_ms: float, goal: str = "leader") -> Iterator[str]:
     """Yield what the comparison shows, as clauses, without naming a cause."""
-    if fit.measured_without_leader:
+    if compared.measured_without_leader:
         yield (
-            f"{fit.measured_without_leader:,} of {counted(fit.measured, 'measured election')} had "
-            f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
-            "simulation"
+            f"{compared.measured_without_leader:,} of "
+            f"{counted(compared.measured, 'measured election')} had no {goal}, against "
+            f"{compared.simulated_without_leader:,} of {compared.simulated:,} in the simulation"
         )
-    passes_test = fit.p >= SIGNIFICANT
+    passes_test = compared.p >= SIGNIFICANT
     # A time limit can leave quantiles unknown. A fit is described by its median, and a misfit by
     # all quantiles below the p99.
-    *below_p99, _ = fit.quantiles
-    needed = [fit.median] if passes_test else below_p99
+    *below_p99, _ = compared.quantiles
+    needed = [compared.median] if passes_test else below_p99
     if any(row.simulated is None for row in needed):
-        cut = 100 * fit.simulated_without_leader / fit.simulated
+        cut = 100 * compared.simulated_without_leader / compared.simulated
         yield f"{cut:.3g} % of the simulated trials were censored: raise stop.limit_ms first"
-    elif fit.beyond_limit and any(row.measured is None for row in needed):
-        late = 100 * fit.beyond_limit / fit.measured
+    elif compared.beyond_limit and any(row.measured is None for row in needed):
+        late = 100 * compared.beyond_limit / compared.measured
         yield (
             f"{late:.3g} % of the measured times are beyond stop.limit_ms, {limit_ms:g} ms: raise "
             "it first"
         )
-    elif fit.is_alike:
-        yield _agreement_text(fit)
+    elif compared.is_alike:
+        yield _agreement_text(compared)
     elif passes_test:  # Only the times outside the simulated range rule out a fit.
-        yield _outliers_text(fit)
+        yield _outliers_text(compared)
     else:
-        yield _shifts_text(fit)
+        yield _shifts_text(compared)
 
 
-def _agreement_text(fit: MeasuredComparison) -> str:
-    text = f"the {fit.measured:,} measured values do not differ clearly from the simulation"
-    if fit.measured_without_leader:
+def _agreement_text(compared: MeasuredComparison) -> str:
+    text = f"the {compared.measured:,} measured values do not differ clearly from the simulation"
+    if compared.measured_without_leader:
         text = "the other times do not differ clearly from the simulation"
-    low, high = fit.median.difference_ci95
+    low, high = compared.median.difference_ci95
     if low is None or high is None:
         return text
     return f"{text}; the medians probably differ by at most {number(max(-low, high))} ms"
 
 
-def _outliers_text(fit: MeasuredComparison) -> str:
+def _outliers_text(compared: MeasuredComparison) -> str:
     outside = []
-    for count, way in ((fit.above_range, "longer"), (fit.below_range, "shorter")):
+    for count, way in ((compared.above_range, "longer"), (compared.below_range, "shorter")):
         if count:
             verb = "is" if count == 1 else "are"
-            outside.append(f"{count:,} of {fit.measured:,} {verb} far {way}")
+            outside.append(f"{count:,} of {compared.measured:,} {verb} far {way}")
     return (
         f"the measured times differ from the simulation: {joined(outside)} than all "
-        f"{fit.simulated:,} simulated times"
+        f"{compared.simulated:,} simulated times"
     )
 
 
-def _shifts_text(fit: MeasuredComparison) -> str:
+def _shifts_text(compared: MeasuredComparison) -> str:
     shifts = []
-    for row in _estimable(fit):
+    for row in _estimable(compared):
         if row.difference and excludes_zero(row.difference_ci95):
             name = "the median" if row.name == "p50" else row.name
             way = "longer" if row.difference > 0 else "shorter"

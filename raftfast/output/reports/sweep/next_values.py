@@ -1,7 +1,9 @@
 """Suggests values for another sweep: between the swept values, or beyond them.
 
-A *gap* is the range of one key between a configuration and its neighbour in the sweep. An *edge* is
-the smallest or the largest swept value of a key.
+The *winner* is the recommended configuration, or None if none qualifies. A *gap* is the range of
+one key between a configuration and its neighbour in the sweep. All gaps of a refinement have the
+same key. An *edge* is the smallest or the largest swept value of a key. It is *open* if the best
+configuration lies there, and permitted values beyond it may do better.
 """
 
 from __future__ import annotations
@@ -34,7 +36,8 @@ class NextValues:
     """The values that may improve on a recommendation.
 
     Attributes:
-        rejected: The faster configuration that does not qualify, if there is one.
+        rejected: The faster configuration that does not qualify, if there is one. It has a `gap` if
+            the values between it and the winner are worth a sweep.
     """
 
     def __init__(self, recommendation: SweepRecommendation, rejected: Rejected | None) -> None:
@@ -104,7 +107,7 @@ class NextValues:
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
-        # If the check for a lasting leader could not be made, a wider sweep could not make it.
+        # `unchecked` says why stability could not be checked, which a wider sweep would not change.
         if recommendation.unchecked:
             return []
         edges = open_edges(recommendation).items()  # Each key, with "smallest" or "largest".

@@ -1,5 +1,8 @@
 """`raftfast.history`: finds trends in the versions of a baseline or in a series of files.
 
+A *baseline* is a file in which `raftfast check` saves results. A version has the `records` of its
+simulated scenarios, and its `measured` times of real elections or of a code benchmark.
+
 A *trend* follows one metric through the versions, and refers to each version by its index. A
 *rerun* is a further file of benchmark runs from the same commit as the previous file.
 """
@@ -269,7 +272,8 @@ def _late_benchmark_notes(
     titles_by_start: dict[int, list[str]] = defaultdict(list)
     for trend in all_trends:
         if trend.benchmark is not None and trend.verdict not in (NEW, REMOVED):
-            titles_by_start[trend.points[0].version].append(trend.title)
+            first_with_value = trend.points[0].version
+            titles_by_start[first_with_value].append(trend.title)
     for start, titles in sorted(titles_by_start.items()):
         if start > 0:
             names = listed(dict.fromkeys(titles))

@@ -88,7 +88,7 @@ class Caption:
 
 
 def _single_values(axis: Axis, filters: Sequence[Condition]) -> dict[str, Any]:
-    """Return the keys of an axis that have only one value among those that pass the filters."""
+    """Return the keys of a sweep's axis that have one value among those that pass the filters."""
     columns = dict(zip(axis.keys, axis.columns, strict=True))
     passes = np.ones(len(axis), dtype=bool)
     for point_filter in filters:

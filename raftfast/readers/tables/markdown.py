@@ -3,6 +3,7 @@
 The file is cut into sections, one for each title and for each further table below a title. Sections
 with the same headings are pooled, and `split_table` parses their rows. The text around them, and
 the other tables, are kept because they may name the unit or report failed elections.
+A *setup* table lists the *settings* or the servers of an experiment, instead of its times.
 
 A *rule* is a line such as |---|. `is_markdown_line` holds for a rule and for a code fence. `NEVER`
 matches a cell for an election without a leader, such as "timeout".
@@ -84,7 +85,8 @@ def _plain_lines(written: tuple[str, ...]) -> tuple[str, ...]:
         if "|" not in line or line.lstrip().startswith("#"):
             continue
         *cells, last = line.replace("\\|", _TEXT_BAR).split("|")
-        if not line.lstrip().startswith("|"):  # Otherwise, a comment may follow the last bar.
+        # If a row begins with a bar, the text after its last bar may be a comment and not a cell.
+        if not line.lstrip().startswith("|"):
             last = _without_comment_signs(last)
         lines[at] = "|".join([*map(_without_comment_signs, cells), last])
         is_second_row = at > 0 and "|" in lines[at - 1] and (at == 1 or "|" not in lines[at - 2])
@@ -235,6 +237,7 @@ def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str])
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
     """Treat settings above a single column like any other text there, which may name its unit."""
+    # A row `is_text` if none of its cells is a number.
     settings = [row for table in tables if table.is_setup for row in table.rows if row.is_text]
     for table in tables:
         if table.width == 1:

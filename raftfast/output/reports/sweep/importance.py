@@ -46,6 +46,7 @@ class ImportanceReport(Report):
     notes: Sequence[str] = ()
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
+        # `repeat` gives the command that reproduces the report.
         last = self.unfinished if medium.is_terminal else self.repeat(medium)
         return Document([*sections(self.ranking), self.notes, last])
 
@@ -155,6 +156,7 @@ def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
 
 def _limitations(ranking: Importance) -> list[str]:
     """Return sentences on the effects, intervals and points that the analysis lacks."""
+    # An effect without a `difference` has a `problem`, which gives the reason.
     notes = [
         f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
     ]
@@ -178,7 +180,7 @@ def _is_relative(ranking: Importance) -> bool:
 
 
 def _may_be_chance(effect: Effect) -> bool:
-    """Return whether the interval reaches down to no effect: a ratio of 1, or a difference of 0."""
+    """Return whether the interval reaches down to no effect, at which its lower end is clamped."""
     if effect.relative:
         lowest_ratio, _ = effect.relative.ci95
         return lowest_ratio == 1
@@ -275,6 +277,7 @@ def _names(values: Mapping[str, Any]) -> str:
 
 
 def _values(values: Mapping[str, Any]) -> str:
+    """Return values as they are typed, but shorten a strategy NAME=FORMULA to its name."""
     return "/".join(without_formula(key, as_typed(key, value)) for key, value in values.items())
 
 

@@ -234,7 +234,8 @@ def _latencies_by_pair(
     from_column, to_column = endpoints
     for index, row in enumerate(rows):
         between = (row.cell(from_column), row.cell(to_column))
-        if row.cell(len(headings)) or not all(between):
+        extra_cell = row.cell(len(headings))  # `cell` returns "" beyond the end of a row.
+        if extra_cell or not all(between):
             problem = f"must have {len(headings)} cells, among them two names and a latency"
             raise table.file.fail(problem, row.line)
         if between in latencies:
@@ -469,6 +470,6 @@ def _has_numbered_names(rows: Sequence[Row]) -> bool:
     if top != side or len(side) < 2 or is_number(corner) or not all(map(is_number, side)):
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
-    # If the diagonal is empty, the first row could also be latencies. Accept it as labels only if
-    # it counts up from 0 or 1.
+    # If the whole diagonal repeats the corner, such as "-", the first row could also be latencies.
+    # Accept it as labels only if it counts up from 0 or 1.
     return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)

@@ -1,6 +1,10 @@
 """Explains how to write the ranges and lists of -p and -L, if a user has guessed another form.
 
-Each hint is a whole option, so that following it corrects all values at once. OVERRIDE is "-p".
+The option -p (OVERRIDE) sets a scenario's key to one value, and -L tries several values in turn.
+Each hint is a whole option, so that following it corrects all values at once.
+
+A *part* is a key for one number of a range or a distribution, such as its low end or its p99.
+`full_key` expands an abbreviated key, and `whole_key` also expands a real system's setting.
 """
 
 from __future__ import annotations
@@ -86,7 +90,7 @@ def _corrected_ranges(name: str, written: str) -> str | None:
     key = full_key(name)
     if name == "timeout":  # No such key exists, so the hint corrects the name as well.
         name = "election"
-    elif key in PART_KEYS:  # A part, such as the low end, takes no range.
+    elif key in PART_KEYS:  # A part takes no range, so name the whole range.
         name = key.rpartition(".")[0]
     shape = key_shape(full_key(name))
     if shape is None or not (shape.is_range or shape.is_distribution):
@@ -116,8 +120,9 @@ def _is_valid(name: str, written: str) -> bool:
         # The layer maps full keys to values. It stores a part of a distribution under the key of
         # the whole distribution.
         for whole_key, whole_value in layer.values.items():
-            if key.startswith(f"{whole_key}."):  # A part, such as p99, must be a single time.
-                return isinstance(in_numbers(key="", value=value, is_time=True), int | float)
+            if key.startswith(f"{whole_key}."):  # Such a part must be a single time.
+                without_unit = in_numbers(key="", value=value, is_time=True)
+                return isinstance(without_unit, int | float)
             # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
             if whole_key in PART_KEYS or is_parameter(whole_key) or settings.is_setting(whole_key):
                 return isinstance(whole_value, int | float)

@@ -1,6 +1,6 @@
 """Decides which rows of a table are failed elections. See docs/reference/measured-times.md.
 
-Without --failed-if, these values mark a failure:
+Without --failed-if, these values mark a failure. They are called the *documented* marks:
 
 - Under a word for success, such as ok or elected: false, no, 0, or a word for failure.
 - Under a word for failure, such as failed or timeout: true, yes or 1; or any message, if other rows
@@ -398,8 +398,8 @@ def _stand_out(
 def _canonical_value(cell: str) -> object:
     """Return a value that is equal for different spellings, such as 1, 1.0 and True."""
     is_bare_number = is_number(cell) and cell[-1].isdigit()
-    if is_bare_number and (number := numbers_in([cell])[0]):
-        value, _ = number
+    if is_bare_number and (parsed := numbers_in([cell])[0]):
+        value, _decimal_places = parsed
         return value
     if cell.lower() == "null":  # The null of JSON is read as an empty cell.
         return ""

@@ -185,7 +185,7 @@ class TextTable:
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
             text = rows[-1].text
             if text in headings or NEVER.fullmatch(text) or text.startswith("#"):
-                break  # This is the end of a triangular matrix, a failed election or an error.
+                break  # This ends a triangular matrix, or is a failed election or a cell like #N/A.
             labels_above = [row.cells[0] for row in rows[-4:-1]]
             if rows[-1].cells[0] and any(
                 _differ_only_in_numbers(text, label) for label in labels_above
@@ -299,7 +299,7 @@ def _start_of_comment(line: str) -> int | None:
 
 
 def _keep_missing_values(rows: Sequence[Row]) -> None:
-    """Mark the empty cells of a single column so that they are not dropped as blank lines.
+    """Fill the empty cells of a single column with "-", so that `trim` does not drop them.
 
     pandas writes such a cell as a pair of double quotes.
     """
@@ -327,6 +327,7 @@ def _normalised_lines(file: TextFile) -> Sequence[str]:
         # Several lists are the rows of a matrix, whereas a single list is a column.
         rows = [" ".join(row.split()).strip(" ,") for row in _LIST.findall(text)] or [""]
         lines = rows if len(rows) > 1 else re.split("[, ]+", rows[0])
+        # The limit on the length of a line applies to these new lines instead of the file's.
         TextFile(file.name, file.origin, tuple(lines)).check_lines()
         return lines
     file.check_lines()

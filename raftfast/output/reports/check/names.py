@@ -16,6 +16,7 @@ def short_titles(run: CheckRun) -> dict[str, str]:
     """Return the name that the report uses for each scenario, benchmark or package, by its title.
 
     A guard, which is a generated variant of a scenario with a fault, is named after that fault.
+    A pytest benchmark is named without its file, unless that would make two names equal.
     """
     titles = {part.title: part.title for part in run.parts}
     scenarios = run.checked
@@ -23,7 +24,7 @@ def short_titles(run: CheckRun) -> dict[str, str]:
     for scenario in scenarios:
         if scenario.entry.is_guard and scenario.name in guards:
             titles[scenario.name] = guards[scenario.name]
-    only_in_baseline = [name for name, _ in run.removed]
+    only_in_baseline = [name for name, _times in run.removed]
     benchmarks = [part.title for part in run.benchmarks] + only_in_baseline
     return titles | dict(zip(benchmarks, short_names(benchmarks), strict=True))
 

@@ -2,8 +2,9 @@
 
 A metric's name is a column and a statistic, as in "election_ms.p99", or "rate." and an outcome. A
 *row* compares one metric between the reference and another *side*. Its verdict is "lower",
-"higher", "same" or "undecided", and its `words` are a phrase such as "7.3 % faster". A *restricted
-mean* counts censored trials only up to the time limit. A *direct test* compares a side with the
+"higher", "same" or "undecided", and its `words` are a phrase such as "7.3 % faster". Its
+`_shown_words` are the same, except for a fall to 0. A *censored* trial has reached the time limit,
+and a *restricted mean* counts it only up to that limit. A *direct test* compares a side with the
 best side instead of the reference. A `Metric` has `over_ms` if it is the rate of times over that
 deadline, and `winner` if it is the rate of that server's wins.
 """
@@ -111,6 +112,7 @@ def difference(row: Comparison) -> str:
     if row.ci95 == (0.0, 0.0):
         return "0"
     factor = 100.0 if is_rate(row.metric) else 1.0
+    # `shown_ci95` lacks an end (None) that is unknown or would contradict an undecided verdict.
     interval = [None if end is None else factor * end for end in row.shown_ci95]
     cells = numbers(interval, decimals([interval], digits=2, least=0), _CELL)
     low, high = (None if end is None else cell for end, cell in zip(interval, cells, strict=True))
@@ -294,12 +296,12 @@ def deadline(ms: float) -> str:
 class MetricColumn:
     """The values of one metric. Each list has an entry for each side, the reference first.
 
-    `rows` compares each other side with the reference. `direct_ties` says which sides tie with the
-    best side in a direct test, if there was one. `is_first` is true for the first column.
+    `rows` compares each other side with the reference, and has None if a side lacks the metric.
+    `direct_ties` says which sides tie with the best side in a direct test, if there was one.
 
     Attributes:
         values: The values, with None for an unknown value, such as the mean of censored trials.
-        costs: The numbers by which the sides rank. The lowest cost is the best.
+        costs: The numbers by which the sides rank. The lowest is the best, and inf cannot win.
         marks: BEST for the best side, MAYBE for the sides that may be as good, and otherwise "".
         winner: The index of the side that is clearly the best, or None.
         tied: The indices of the sides that tie for the first place, if other sides are behind them.
@@ -316,7 +318,7 @@ class MetricColumn:
         marks_best: bool,
     ) -> None:
         self._metric = metric
-        self._is_first = is_first
+        self._is_first_column = is_first
         self.costs = costs
         # Each row compares one side with the reference, so any row has the reference's value.
         any_row = next(row for row in rows if row is not None)
@@ -345,8 +347,8 @@ class MetricColumn:
         if metric.winner is not None or metric.statistic == "max":
             # It does not matter which server wins an election, and a maximum is mostly noise.
             return [""] * len(self.costs)
-        if direct_ties and metric.quantile and not self._is_first:
-            # The table has no verdict on a later percentile that the direct tests could contradict.
+        if direct_ties and metric.quantile and not self._is_first_column:
+            # The table shows no verdicts on this percentile, so the direct tests decide alone.
             return _marks(self.costs, direct_ties)
         return _marks(self.costs, _may_be_best(rows, self.costs, direct_ties))
 
@@ -361,7 +363,7 @@ class MetricColumn:
         """Give equal values the same mark. A later column gets none if most sides have one."""
         marked = sum(mark != "" for mark in self.marks)
         half = math.ceil(len(self.marks) / 2)
-        if not self._is_first and marked > half:
+        if not self._is_first_column and marked > half:
             return [""] * len(self.marks)
         lowest = min(self.costs)
         marks_and_costs = zip(self.marks, self.costs, strict=True)

@@ -1,4 +1,8 @@
-"""Interprets the cells of a table: numbers, times, units, and the words for missing values."""
+"""Interprets the cells of a table: numbers, times, units, and the words for missing values.
+
+A *heading* names one column, whereas a *title* is a line of text about the whole table. TIMES_MS
+maps the name of each unit of time to its length in ms.
+"""
 
 from __future__ import annotations
 

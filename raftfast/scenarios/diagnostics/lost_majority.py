@@ -2,6 +2,7 @@
 
 An event either occurs once, within the range `at_ms`, or repeats every `every_ms` on average. It
 lasts for a time from the distribution `for_ms`. Without `for_ms`, only another event can end it.
+It affects the servers `who`, the links between `from_` and `to`, or the `groups` of a partition.
 """
 
 from __future__ import annotations

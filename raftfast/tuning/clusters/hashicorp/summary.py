@@ -1,4 +1,8 @@
-"""Combines the facts from all logs of a Consul, Nomad, Vault or OpenBao cluster."""
+"""Combines the facts from all logs of a Consul, Nomad, Vault or OpenBao cluster.
+
+A leader steps down if a quorum has been silent for its *lease*. The system's *multiplier* scales
+both the lease and the election timeout. A *stall* is a period in which a leader sent no heartbeats.
+"""
 
 from __future__ import annotations
 
@@ -78,13 +82,13 @@ def summarise(
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
     # These logs do not name their member, so group the starts and exits by host or by file.
-    events = add_unnamed_files(identified={}, covered={}, files=files)
+    events_by_member = add_unnamed_files(identified={}, covered={}, files=files)
     servers = server_histories(logs)
 
     # The simulated cluster has the smallest odd size that fits the leaders' lines. The files, or
     # the voters that a server lists when it starts, can show that the real cluster is larger.
     fewest_nodes = _fewest_nodes(logs)
-    size = max(fewest_nodes, len(events), *(log.voters for log in logs))
+    size = max(fewest_nodes, len(events_by_member), *(log.voters for log in logs))
     lacks_servers = len(servers) < size
     shows_leader = _includes_leader(logs, servers, size)
     if shows_leader and lacks_servers:
@@ -97,12 +101,12 @@ def summarise(
     # A brief win is an election whose winner was deposed at once. It does not end an outage.
     logged_outages = list(_outages(logs, causes.brief_wins_s(), fewest_nodes, logged_ms))
     first_campaign_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
-    stopped = shutdowns(events, size, logged_ms, logged_outages, first_campaign_s)
+    stopped = shutdowns(events_by_member, size, logged_ms, logged_outages, first_campaign_s)
     all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
     has_info = any(log.has_info for log in logs)  # Only lines at level INFO report elections.
     has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
-        members=tuple(Member(f"server {i + 1}", None, None) for i in range(fewest_nodes)),
+        members=tuple(Member(f"server {i + 1}", name=None, days=None) for i in range(fewest_nodes)),
         leader=None,
         version=None,
         preset=preset,
@@ -125,7 +129,7 @@ def summarise(
         hides_elections=not has_info,
         outages=tuple(all_outages),
         shutdowns=stopped,
-        leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
+        leader_errors=(*causes.leader_errors(), *_leader_crashes(events_by_member)),
         pre_vote=has_pre_vote or None,
         vacancy=causes.vacancy(),  # Why the last leader's term ended, if no successor is logged.
         lacks_winners=lacks_servers,  # A server without a log may have won elections.
@@ -139,7 +143,7 @@ def _includes_leader(
     logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory], size: int
 ) -> bool:
     """Return whether a server's log shows it leading, or the logs are from all `size` servers."""
-    if any(server.last_led_s > -math.inf for server in servers):
+    if any(server.last_led_s > -math.inf for server in servers):  # -inf means that it never led.
         return True
     hosts = {host for log in logs for host in log.hosts}
     return max(len(hosts), count_simultaneous(servers)) >= size
@@ -178,9 +182,9 @@ def _stalls(logs: Sequence[HashicorpLog], lease_ms: float) -> tuple[list[Stall],
     by_end: dict[float, Stall] = {}
     step_downs_s: set[float] = set()
     for log in logs:
-        stalls, times_s = log.step_downs(lease_ms)
+        stalls, stepped_down_s = log.step_downs(lease_ms)
         by_end |= {stall.end_s: stall for stall in stalls}
-        step_downs_s.update(times_s)
+        step_downs_s.update(stepped_down_s)
     measured = Spans((end_s - _SAME_STEP_DOWN_S, end_s + _SAME_STEP_DOWN_S) for end_s in by_end)
     unmeasured = sum(not measured.has(at_s) for at_s in step_downs_s)
     return [by_end[end_s] for end_s in sorted(by_end)], unmeasured

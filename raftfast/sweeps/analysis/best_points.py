@@ -1,7 +1,10 @@
 """Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier.
 
 A key is *sampled* if the sweep draws its values from a range. Such a key is grouped into bins, and
-a `Span` is the range of one bin.
+a `Span` is the range of one bin. `bins.index` has each point's position in `bins.values`.
+
+`result[name]` is a column with an entry for each finished point. `result["point"]` holds the
+numbers of these points in ascending order.
 """
 
 from __future__ import annotations
@@ -30,7 +33,10 @@ from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
-"""The prefixes of keys that describe what happens to a cluster, not how it is configured."""
+"""The prefixes of keys that describe what happens to a cluster, not how it is configured.
+
+The key "under" names a built-in fault, such as rolling-restart.
+"""
 
 _EXTRA_COLUMNS = (
     "mean",
@@ -457,6 +463,7 @@ def _add_safest_regions(
 ) -> None:
     """Give each group the ranges in which the largest fraction of its points is `qualified`."""
     bins = _bins_by_key(result, keys)
+    # The range of the first key comes from its values. Each other key may be restricted to one bin.
     first_key_values = np.array(result.table.columns(keys)[0], float)
     qualifies = np.isin(result["point"], qualified)
     for group, places in groups:
@@ -615,6 +622,7 @@ def _frontiers(
     y_sign = -1 if Metric.of(second).is_better_if_larger else 1
     xs = numeric_column(result, by) * x_sign
     ys = numeric_column(result, second, "frontier") * y_sign
+    # Omit the points whose value is 0 only because their trials began with a leader.
     ys[np.isin(finished, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []

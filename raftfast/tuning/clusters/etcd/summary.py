@@ -2,8 +2,12 @@
 
 A *page* holds the metrics of one member, from its /metrics endpoint or from Prometheus. Its `kept`
 holds the (time, value) pairs of some series, by name. A log's `own_ids` are the members that wrote
-it, and its `other_ids` are the members that it mentions. A `Sign` is evidence about an outage, such
-as that a member "lacks" a leader at some time.
+it, and its `other_ids` are the members that it mentions. It `is_from_leader` if it reports late
+heartbeats. Its `unreachable` are the peers of failed probes, but only if it has no info lines.
+
+A *pause* is a member's late heartbeat or slow disk write, and a *stall* is a pause of the leader.
+In a *shutdown*, a majority or every member with a log had stopped. A `Sign` is evidence about an
+outage, such as that a member "lacks" a leader at some time. `Spans` merges periods that overlap.
 """
 
 from __future__ import annotations
@@ -78,7 +82,7 @@ _INFO_FRACTION_MIN = 0.9
 _PAGE_LAG_S = 120
 """A page may have been read this many seconds after its `taken_s`."""
 _EXIT_S = 10
-"""Controllers that lose their leases within this many seconds count as one loss."""
+"""Kubernetes controllers that lose their leases within this many seconds count as one loss."""
 _LATE_INTERVALS = 2
 """etcd reports a heartbeat as late if it follows the previous one by over this many intervals."""
 _UNNAMED = "leader"
@@ -122,6 +126,7 @@ class EtcdSummary:
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)
+        # The keys of `removed_s` are member ids.
         self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
         self.removed |= _disconnected_peers(self.logs) - voters
         mentioned = _mentioned_members(self.logs, pages) - self.removed
@@ -130,7 +135,7 @@ class EtcdSummary:
             removed=self.removed,
             current_settings=current_settings,
             system=system,
-            notes=self.notes,
+            notes=self.notes,  # Its methods append their assumptions to this list.
         )
         _name_page_owners(pages, mentioned)
         drop_unanswered_probes(pages)  # This needs the owners of the pages.
@@ -238,6 +243,7 @@ class EtcdSummary:
         members = self._with_metric_facts(members, counts_stalls=history is not None)
         fsyncs, fsyncs_per_s = self._fsyncs()
         exits = Spans((at_s, at_s + _EXIT_S) for log in self.logs for at_s in log.lost_leases_s)
+        # PD, which embeds etcd, logs an expiry when its leader steps down for lack of a lease.
         expiries_s = {at_s for log in self.logs for at_s in log.expiries_s}
         platform = max((log.platform or "" for log in self.logs), default="")
         data = ClusterData(
@@ -271,7 +277,7 @@ class EtcdSummary:
             shutdowns=stopped,
             leader_errors=_leader_errors(events, timeline),
             lost_leases=len(exits.spans),
-            vacancy=causes.vacancy(),
+            vacancy=causes.vacancy(),  # Why the last leader stepped down, if it has no successor.
             unreachable=tuple(self._unreachable(timeline.leader_at(math.inf), logged.end_s)),
         )
         if history:
@@ -279,6 +285,7 @@ class EtcdSummary:
         return replace(data, notes=(*data.notes, *self._missing_file_notes(data)))
 
     def _version(self) -> str | None:
+        # With `what`, a note is added if the members disagree.
         logged: str | None = self.settings.logged("version", what="version")
         in_metrics = (page.version for page in self.pages if page.version)
         return logged or max(in_metrics, key=version_numbers, default=None)
@@ -297,6 +304,7 @@ class EtcdSummary:
         return days
 
     def _with_metric_facts(self, members: list[Member], *, counts_stalls: bool) -> list[Member]:
+        """With `counts_stalls`, the metrics replace the logged stalls and days as leader."""
         if counts_stalls:
             members = [replace(member, leader_days=None, stalls=0) for member in members]
         series = series_by_member(self.all_pages)
@@ -578,7 +586,8 @@ class EtcdSummary:
                 leaders += log.own_ids
         events = (event for log in self.logs for event in log.raft)
         campaigns = (campaign for log in self.logs for campaign in log.campaigns)
-        return TermHistory(events, campaigns, leaders[0] if leaders else None)
+        leader_if_no_term_is_logged = leaders[0] if leaders else None
+        return TermHistory(events, campaigns, leader_if_no_term_is_logged)
 
     def _pauses(self) -> Iterator[Pause]:
         """Yield all pauses. A pause without a member is attributed to the writer of its file."""
@@ -633,7 +642,7 @@ class EtcdSummary:
 
 def _latest_voters(logs: Iterable[EtcdLog]) -> frozenset[str]:
     configurations = (log.voters for log in logs if log.voters)
-    _, voters = max(configurations, default=(0.0, frozenset[str]()), key=lambda pair: pair[0])
+    _at_s, voters = max(configurations, default=(0.0, frozenset[str]()), key=lambda pair: pair[0])
     return voters
 
 
@@ -664,6 +673,7 @@ def _implied_campaigns(log: EtcdLog, start_s: float) -> Iterator[Sign]:
 
     Filtering a log for "leader" keeps these two lines, but removes the campaigns between them.
     """
+    # A "lost" event names a leader, too. A start between the two lines keeps them from pairing.
     events = [event for event in log.raft if event.leader or event.kind == "started"]
     for lost, found in pairwise(events):
         is_search = lost.kind == "lost" and found.kind in ("elected", "led")
@@ -693,7 +703,7 @@ def _disconnected_peers(logs: Iterable[EtcdLog]) -> set[str]:
     two timestamps are equal, the opening therefore counts as the later change.
     """
     changes = sorted(change for log in logs for change in log.connections)
-    is_open = {peer: was_opened for _, was_opened, peer in changes}
+    is_open = {peer: was_opened for _at_s, was_opened, peer in changes}
     return {peer for peer in is_open if not is_open[peer]}
 
 

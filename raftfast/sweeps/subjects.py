@@ -1,9 +1,9 @@
 """Chooses the points of a sweep to assess, because assessing all of them could take minutes.
 
-To *assess* a scenario is to apply rules that look for problems in it. A *subject* is the scenario
-with the options for these rules:
+A *point* is the number of one scenario of the sweep. To *assess* a scenario is to apply rules that
+look for problems in it. A *subject* is the scenario with the options for these rules:
 
-- `claim` is how much the report states: only the trials, or also stability, or also outages.
+- `claim` is what the report covers: only the trials, also whether a leader lasts, or also outages.
 - `depth` is whether the rules may read only the keys, read the trials too, or simulate briefly.
 - `draws` is whether the rules may call the strategy to draw some timeouts.
 """
@@ -29,6 +29,7 @@ _SAMPLE_SIZE = 50
 
 
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
+    # Most rules read only the tables in `spec.simulated`, so load the whole scenario on demand.
     load = partial(spec.scenario, point)
     system = spec._real_system(point)
     return Subject(
@@ -67,7 +68,7 @@ def _stored_trials(store: Store, point: int) -> Histograms | None:
 
 
 def distinct_points(spec: Spec) -> list[int]:
-    """Return the first point, the last point, and a few points that differ in each table."""
+    """Return the first and the last point, and a few variants of each table, such as [network]."""
     # Include a point whose heartbeat interval is rounded to ticks, if there is one.
     points = {0, spec.size - 1, *first_rounded(spec)}
     for table in ("cluster", "scenario", "timeouts", "protocol", "network", "node", "stop"):
@@ -77,7 +78,7 @@ def distinct_points(spec: Spec) -> list[int]:
 
 def warn_of_points(spec: Spec) -> None:
     """Warn of the problems that a sample of the points shows before any trial has run."""
-    for point in spec.strategy_points():
+    for point in spec.strategy_points():  # These points cover the sweep's timeout strategies.
         warn_if_unrepeatable(spec.scenario(point))
     random_points = random.Random(0).sample(range(spec.size), min(spec.size, _SAMPLE_SIZE))
     sample = {0, spec.size - 1, *random_points, *spec.strategy_points()[:_SAMPLE_SIZE]}

@@ -12,12 +12,12 @@ from .style import add_subtitle, first_sentences, has_given_axes, style
 _PARAGRAPH_MAX = 300
 """The number of characters in about three lines."""
 _PARAGRAPHS_MAX = 6
-"""Each of many sides can have its own warning, which would leave little room for the plot."""
+"""A warning for each of many compared scenarios would leave little room for the plot."""
 
 
 @style()
 def with_subtitle(figure: Figure, paragraphs: Sequence[str]) -> Figure:
-    """Write paragraphs below a figure's title, unless the figure belongs to the caller."""
+    """Write paragraphs below a figure's title, unless the user has passed their own axes."""
     if has_given_axes():
         return figure
     shown = [

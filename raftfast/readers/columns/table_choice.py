@@ -4,10 +4,10 @@
 must remain. Files often also have a short table of settings or summaries, whose numbers look like
 times. Most of this module keeps such a table from being read in place of the measurements.
 
-A column `is_named` if the user chose it, if the baseline was read from it, or if it has a
-documented heading, such as failover_ms. If several JSON records each hold a list of times, the
-lists can be *joined* into one table. `table.outer` then has the fields of the record around each
-row, by which --per groups the rows.
+`wanted` holds the user's options, such as --column and --per. A column `is_named` if the user chose
+it, if the baseline was read from it, or if it has a documented heading, such as failover_ms. If
+several JSON records each hold a list of times, the lists can be *joined* into one table.
+`table.outer` then has the fields of the record around each row, by which --per groups the rows.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
     keys = _outer_keys(table)
     table.file.check_cells(len(keys) * len(rows))  # Reject a table that would grow too large.
     for key in keys:
-        for row in rows:
+        for row in rows:  # In a joined table, `line` counts the items of the lists from 1.
             row.cells.append(table.outer[row.line - 1].get(key, ""))
     return keys
 
@@ -204,6 +204,7 @@ def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
     if not wanted.column:
         _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
+    # The user is told what is in `left_out` and `notes`.
     if not table.file.is_json:
         table.left_out["table"] += [name for name in all_names if name != table.name]
     if table.name and table.name != column.name:
@@ -238,8 +239,8 @@ def _find_candidates(
             )
         return column
 
-    if not wanted.column or wanted.column.isdecimal():  # A heading can select any table.
-        # Skip the Markdown tables that list only settings or servers.
+    # Skip the Markdown tables that list only settings or servers, unless --column gives a heading.
+    if not wanted.column or wanted.column.isdecimal():
         tables = [table for table in tables if not table.is_setup] or tables
     # This skips each table that raises InputError, and raises only if all tables do.
     candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]

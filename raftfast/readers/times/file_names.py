@@ -35,8 +35,8 @@ def name_after_files(files: Files) -> Files:
         for path, benchmarks in files.items()
         if "" in benchmarks and benchmarks[""].method.tool
     }
-    # `full_name` is empty for a file. For a folder, it has come from the files in that folder, and
-    # is kept unless there are several paths that all have the same name.
+    # A file has no `full_name` yet, whereas a folder has one from an earlier call on its files.
+    # Use the paths instead if there is only one file, or if several paths all have the same name.
     full_names = [times.method.full_name for times in nameless.values()]
     are_alike = len(full_names) > 1 and len(set(full_names)) == 1
     if are_alike or full_names == [""]:
@@ -45,7 +45,7 @@ def name_after_files(files: Files) -> Files:
 
     named = dict(files)
     for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
-        # If the sides share no name, they are matched by fallback names, here the empty name.
+        # If the two sides of a comparison share no name, they are matched by `fallback_name`.
         method = replace(times.method, full_name=full_name, fallback_name="")
         name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}

@@ -1,6 +1,7 @@
 """Keeps one very slow round, such as that of a cold start, out of a benchmark's mean.
 
 A *round* is one time that a benchmark tool reports. A *side* is one of the compared versions.
+`Elections` holds any measured times, which here are the rounds of one benchmark on one side.
 """
 
 from __future__ import annotations
@@ -86,7 +87,7 @@ def outlier_notes(sides: Iterable[Elections]) -> list[str]:
 
 def _split_rounds(times: Elections) -> _Rounds | None:
     """Return None unless the times are a benchmark's rounds, and their spread is known."""
-    # Only a benchmark tool has rounds, and the times of a folder are the means of whole runs.
+    # `method` describes the source of the times. A folder's times are the means of whole runs.
     are_rounds = times.method.tool and not times.method.is_folder
     if not are_rounds or times.failures:
         return None

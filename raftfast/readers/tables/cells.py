@@ -24,7 +24,7 @@ NEVER = re.compile(
     r"|timed? ?out(?![_.(\[]|\s*[(\[][^\W\d]+[)\]]|ms$|s$).*|failed|failure|error|[>≥].*",
     re.IGNORECASE,
 )
-"""Matches the words used for an election that produced no leader."""
+"""Matches the words for an election without a leader, but not a heading such as "timeout_ms"."""
 FAILURE = re.compile(
     r"\b(?:fail(?:ed|ure)?|err(?:or)?|exception|panic(?:ked)?|time[d_ -]{0,2}out|censored"
     r"|abort(?:ed)?|cancell?ed|stuck|hung|dnf|ko|nok|invalid|incomplete|unsuccessful|leaderless"

@@ -80,7 +80,8 @@ that startup are treated as unknown."""
 _INFO_FRACTION_MIN = 0.9
 """Elections count as hidden unless logs with info lines cover this fraction of the time."""
 _PAGE_LAG_S = 120
-"""A page may have been read this many seconds after its `taken_s`."""
+"""A page may have been read this many seconds after its `taken_s`, which can be merely the time of
+etcd's last garbage collection."""
 _EXIT_S = 10
 """Kubernetes controllers that lose their leases within this many seconds count as one loss."""
 _LATE_INTERVALS = 2
@@ -126,7 +127,8 @@ class EtcdSummary:
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)
-        # The keys of `removed_s` are member ids.
+        # The keys of `removed_s` are member ids. A disconnected peer counts as removed, too, unless
+        # the latest configuration lists it as a voter.
         self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
         self.removed |= _disconnected_peers(self.logs) - voters
         mentioned = _mentioned_members(self.logs, pages) - self.removed
@@ -500,7 +502,10 @@ class EtcdSummary:
     def _history(
         self, logged_days: float, heartbeat_ms: float, election_ms: float
     ) -> MetricHistory | None:
-        """Return what the metrics show, if no leader's log covers a similar period."""
+        """Return the stalls and elections in the metrics, or None if the logs should be used.
+
+        The metrics replace a leader's log only if they are regular scrapes of a much longer period.
+        """
         if logged_days and not self._has_history:
             return None
         default_ms = self.settings.assumed_election_ms(heartbeat_ms)
@@ -608,7 +613,7 @@ class EtcdSummary:
             histograms.append(histogram)
             until_s = page.taken_s or last_s
             if until_s and last_s and 0 < last_s - until_s < _PAGE_LAG_S:
-                until_s = last_s
+                until_s = last_s  # Assume that the page was read when the logs were collected.
             if page.started_s and until_s and until_s > page.started_s:
                 count += page.fsyncs.total
                 seconds += until_s - page.started_s

@@ -31,7 +31,7 @@ _SAMPLE_SIZE = 50
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
     # Most rules read only the tables in `spec.simulated`, so load the whole scenario on demand.
     load = partial(spec.scenario, point)
-    system = spec._real_system(point)
+    system = spec._real_system(point)  # The system that the preset models, such as etcd.
     return Subject(
         spec.simulated(point), system, load=load, claim=claim, draws=False, is_point=True
     )

@@ -8,6 +8,8 @@ times. Most of this module keeps such a table from being read in place of the me
 it, if the baseline was read from it, or if it has a documented heading, such as failover_ms. If
 several JSON records each hold a list of times, the lists can be *joined* into one table.
 `table.outer` then has the fields of the record around each row, by which --per groups the rows.
+
+`is_setting` and `names_setting` judge only names, by words such as "timeout" or "config".
 """
 
 from __future__ import annotations
@@ -81,7 +83,8 @@ def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
         raise
     column = choice.column
     is_doubtful = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
-    if choice.holds_lists or (wanted.per and is_doubtful and not column.is_named):
+    may_group_lists = wanted.per and is_doubtful and not column.is_named
+    if choice.holds_lists or may_group_lists:
         return _choose_lists(tables, wanted) or choice
     return choice
 
@@ -181,7 +184,7 @@ def _has_only_statistics(table: TextTable) -> bool:
 
 def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
     all_names = [table.name for table in tables]
-    # Markdown tables with the same headings were pooled, but --column may name one by its title.
+    # Markdown tables with the same headings are the `parts` of one table. --column may name a part.
     for pooled in tables:
         for title, read_part in pooled.parts.items():
             if within := _wanted_within(title, wanted):
@@ -217,8 +220,8 @@ def _find_candidates(
 ) -> list[Choice]:
     """Return each table that may hold the samples, with its column.
 
-    `timed` lists the tables that seem to hold times. If a more likely table has no clear column,
-    its error is raised instead of falling back on another table.
+    If there are several tables, `timed` lists those that seem to hold times. If one of them has no
+    clear column but is more likely than every candidate, its error is raised.
     """
     failed_tables: list[tuple[TextTable, InputError]] = []
 
@@ -255,7 +258,7 @@ def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]
     """Return whether a short JSON list is a setting, such as election_timeout_ms = [150, 300]."""
     if not table.file.is_json or not table.name or len(table.rows) > 2:
         return False
-    if column.name not in ELECTIONS:
+    if column.name not in ELECTIONS:  # These are the documented headings.
         return is_setting(table, column)
     # A list with a documented name is doubted only if the times could be in a longer list.
     has_longer_list = any(len(other.rows) > 3 for other in timed)

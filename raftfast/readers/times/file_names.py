@@ -35,17 +35,18 @@ def name_after_files(files: Files) -> Files:
         for path, benchmarks in files.items()
         if "" in benchmarks and benchmarks[""].method.tool
     }
-    # A file has no `full_name` yet, whereas a folder has one from an earlier call on its files.
-    # Use the paths instead if there is only one file, or if several paths all have the same name.
+    # `full_name` stores the name that this function derives. It is still "" for a file, whereas a
+    # folder has one from an earlier call on its files.
     full_names = [times.method.full_name for times in nameless.values()]
     are_alike = len(full_names) > 1 and len(set(full_names)) == 1
-    if are_alike or full_names == [""]:
+    is_single_file = full_names == [""]
+    if are_alike or is_single_file:
         full_names = _benchmark_names(list(nameless))
     is_one_benchmark = len(set(full_names)) == 1
 
     named = dict(files)
     for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
-        # If the two sides of a comparison share no name, they are matched by `fallback_name`.
+        # If the sides of a comparison share no name, the fallback "" treats this one as unnamed.
         method = replace(times.method, full_name=full_name, fallback_name="")
         name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}

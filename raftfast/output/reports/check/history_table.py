@@ -74,8 +74,8 @@ def version_table(
                 rows.append([label, *cells])
     # To save a line, the name of the first scenario moves into the header.
     (first_name, *_), *body = rows
-    left = (0, -1) if has_subjects else (0,)
-    return Table([first_name, *headings], body, left, is_prose=has_subjects)
+    text_columns = (0, -1) if has_subjects else (0,)
+    return Table([first_name, *headings], body, left=text_columns, is_prose=has_subjects)
 
 
 def _metric_column(
@@ -106,7 +106,7 @@ def _value_cells(trend: Trend, shown: Sequence[int]) -> list[str]:
 
 
 def _step_cell(step: HistoryStep, trend: Trend) -> str:
-    # The value stands beside the step, and a rise from 0 has no percentage.
+    # A rise from 0 has no percentage, and the cell already shows the new value.
     text = step_text(step, trend, at_least=">") if step.before else "from 0"
     return f"{text}, new fault" if step.version in trend.fault_changes else text
 

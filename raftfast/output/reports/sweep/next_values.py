@@ -1,8 +1,9 @@
 """Suggests values for another sweep: between the swept values, or beyond them.
 
-The *winner* is the recommended configuration, or None if none qualifies. A *gap* is the range of
-one key between a configuration and its neighbour in the sweep. All gaps of a refinement have the
-same key. An *edge* is the smallest or the largest swept value of a key. It is *open* if the best
+A configuration *qualifies* if it keeps its leader and meets the user's constraints. The *winner* is
+the recommended one, or None if none qualifies. A *gap* is the range of one key between a
+configuration and its neighbour in the sweep. A *refinement* sweeps gaps that all have the same key.
+An *edge* is the smallest or the largest swept value of a key. It is *open* if the best
 configuration lies there, and permitted values beyond it may do better.
 """
 
@@ -81,7 +82,6 @@ class NextValues:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
                 # `gain` is the largest fraction by which the winner is slower than the neighbour.
-                # Below ADVISED_GAIN, that is not worth another sweep.
                 if any(gap.gain > ADVISED_GAIN for gap in refinement.gaps):
                     return refinement
         return None

@@ -1,6 +1,7 @@
 """Decides which rows of a table are failed elections. See docs/reference/measured-times.md.
 
-Without --failed-if, these values mark a failure. They are called the *documented* marks:
+The values that indicate a failure in a column are its *marks*. Without --failed-if, the following
+*documented* marks apply:
 
 - Under a word for success, such as ok or elected: false, no, 0, or a word for failure.
 - Under a word for failure, such as failed or timeout: true, yes or 1; or any message, if other rows
@@ -17,9 +18,8 @@ The words for failure include failed, error, timeout and aborted (`FAILURE`), an
 replace a time, such as never or inf (`NEVER`). Capitals and separators in a heading do not matter,
 and neither do affixes such as is_ or _reason.
 
-The values that mark a failure in a column are its "marks". A column that fits none of these rules
-can still be a suspect. It is reported, and may reject the file if the times of its marked rows
-look like those of aborted runs.
+A column that fits none of these rules can still be a *suspect*. It is reported, and may reject the
+file if the times of its marked rows look like those of aborted runs.
 """
 
 from __future__ import annotations
@@ -180,8 +180,8 @@ class Outcomes:
         """Report a column that may mark further failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
         values = {cell for cell, _ in timed}
-        # Rows with documented marks are already in `failed`, unless the column marks every row and
-        # was taken for a setting, such as timeout=1. Warn about that guess.
+        # A documented mark remains only if the column was taken for a setting, such as timeout=1.
+        # Warn of that guess. The rules depend on the other values, so check the whole column too.
         if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
             self._report_suspect(name, min(marks), "all rows")
             return set()

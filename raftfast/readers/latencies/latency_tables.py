@@ -67,7 +67,7 @@ class _Square(NamedTuple):
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
     """Read and report a square table of latencies, whose names and diagonal are optional.
 
-    Round-trip times are halved, and a missing time is taken from the opposite direction.
+    Round-trip times are halved, and a missing round trip is taken from the opposite direction.
     """
     tables = tables_in(path, at, folder, spaces=True)  # A line such as "1 240" is two cells.
     # This skips each table that raises InputError, and raises only if all tables do.
@@ -262,8 +262,8 @@ def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int,
     if len(named) < 2 or width < 3:
         return None
     first, second = ({row.cell(i) for row in rows} for i in named[:2])
-    # The second column of words could be remarks beside a matrix. Remarks never repeat the names of
-    # the rows, but the heading of a matrix does.
+    # A wide table, or one whose heading repeats the names of its rows, could be a matrix with a
+    # column of remarks. It then counts as pairs only if some name occurs in both columns.
     share_names = bool(first & second)
     may_be_matrix = width > 3 or first <= set(heading)
     if may_be_matrix and not share_names:
@@ -439,7 +439,7 @@ def _summary_names(column_keys: list[str], row_keys: list[str], rows: list[Row])
 
 
 def _repeats_other_rows(row: Row, rows: list[Row]) -> bool:
-    """Return whether a row copies its values, as maxima do, but a server named "max" does not."""
+    """Return whether each number of a row recurs in its column, as in a row of maxima."""
     numbers = {i: cell for i, cell in enumerate(row.cells) if is_number(cell)}
     if len(rows) <= 3 or len(set(numbers.values())) <= 2:
         return False  # So few values may be equal by chance.

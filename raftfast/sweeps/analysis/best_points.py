@@ -350,7 +350,7 @@ def _whole_key(key: str) -> str:
 
 
 def _load_columns(result: SweepColumns, query: _Query) -> None:
-    """Read all columns in one pass, including the intervals that a recommendation needs."""
+    """Fill the table's cache in one pass, including the intervals that a recommendation needs."""
     judged = [query.by, *query.filtered_columns]
     intervals = [end for name in judged for end in result.interval_of(name)]
     result.table.columns([query.by, *query.per, *query.filtered_columns], also=intervals)
@@ -522,9 +522,9 @@ def _groups(
 ) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    Also return the places of each group's finished points that meet the `key_filters`. A group
-    is empty if it has finished points but none of them is in `points`. Raises InputError if there
-    are more groups than a table can show.
+    Every finished point belongs to a group, but `Group.points` lists only those in `points`. With
+    `per`, the second list has each group's places that meet the `key_filters`, ranked or not.
+    Raises InputError if there are more groups than a table can show.
     """
     if not per:
         return [Group({}, points)], []

@@ -5,8 +5,10 @@ text among the rows, a tally such as "Failed: 3", and empty lines within a singl
 causes a warning, or an error if the rest of the file confirms it, as missing run numbers do.
 Irregular empty lines count as empty cells, and a time of 0 is an error unless it is an outage.
 
+`wanted` holds the kind of samples and the user's options. The option --failed-if says which rows
+are failed elections, and its value "none" sets `wanted.trusts_rows`, which turns these checks off.
 The *baseline* is an earlier measurement with which the file is compared. `wanted.earlier` records
-how it was read. `wanted.trusts_rows` is set by --failed-if none, which turns these checks off.
+how it was read. `column.at` is the index of the chosen column.
 """
 
 from __future__ import annotations
@@ -218,9 +220,9 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
 
 def _check_criteria(table: TextTable, wanted: Wanted) -> None:
     earlier_criteria = {criterion for method in wanted.earlier for criterion in method.failed_if}
-    if earlier := earlier_criteria - set(wanted.failed_if):
+    if omitted := earlier_criteria - set(wanted.failed_if):
         table.report_ambiguity(
-            f"is read without --failed-if {quoted(min(earlier))}, unlike the baseline"
+            f"is read without --failed-if {quoted(min(omitted))}, unlike the baseline"
         )
 
 
@@ -402,7 +404,7 @@ def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None
     texts = [text[:_REMARK_CHARACTERS_MAX] for text in (*table.fields, *around)]
     for text in texts:
         lacking = _failures_in_tally(text) - failures
-        if 0 < lacking <= 2 * len(rows):
+        if 0 < lacking <= 2 * len(rows):  # A far larger tally is assumed to count something else.
             problem = f"{show(text, 40)} may count failed elections, but the times show {failures}"
             total_runs = str(len(rows) + lacking)
             states_total = any(total_runs in re.findall(r"[\d.]*\d", other) for other in texts)

@@ -2,6 +2,7 @@
 
 A leader steps down if a quorum has been silent for its *lease*. The system's *multiplier* scales
 both the lease and the election timeout. A *stall* is a period in which a leader sent no heartbeats.
+An *outage* is a period without a leader, and `Spans` is a union of periods.
 """
 
 from __future__ import annotations
@@ -97,7 +98,7 @@ def summarise(
     causes = HashicorpCauses(
         servers=servers, stalls=stalls, size=size, timeout_ms=logged_ms, lease_ms=timers.lease_ms
     )
-    elections, undated_changes = causes.elections()
+    elections, undated_changes = causes.elections()  # The latter is a count of leader changes.
     # A brief win is an election whose winner was deposed at once. It does not end an outage.
     logged_outages = list(_outages(logs, causes.brief_wins_s(), fewest_nodes, logged_ms))
     first_campaign_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
@@ -206,7 +207,6 @@ def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachab
 
 
 def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | None, ...], ...]:
-    """Return a matrix with the same round trip between any two members."""
     rows = []
     for sender in range(nodes):
         rows.append(tuple(0.0 if peer == sender else rtt_ms for peer in range(nodes)))
@@ -232,7 +232,8 @@ def _outages(
 ) -> Iterator[Outage]:
     patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000  # A leaderless follower campaigns by then.
     campaigns_s = [event.at_s for log in logs for event in log.events if event.kind == "campaign"]
-    # Another campaign may follow the end of the logs.
+    # A candidate that becomes a follower shortly before another campaign has not found a leader.
+    # Such a campaign may also follow the end of the logs.
     campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
     campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
     # A *sign* shows that a member lacked a leader, had found one, had started or was merely alive.

@@ -372,7 +372,6 @@ def default_sort_column(result: SweepColumns) -> str:
 def _extra_columns(
     result: SweepColumns, requested: Sequence[str] | None, filtered: Sequence[str]
 ) -> list[str]:
-    """Return the requested columns, or else the filtered columns and the default columns."""
     if requested is not None:
         names = requested
     elif result.table.added:  # Only a sweep with leader stalls has such added columns.

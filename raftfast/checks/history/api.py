@@ -176,7 +176,6 @@ def _order_notes(paths: Sequence[str], ordered: Sequence[str]) -> list[str]:
 
 
 def _labels(paths: Sequence[str]) -> Sequence[str]:
-    """Return the names of the files, or their paths if two files have the same name."""
     names = [os.path.basename(os.path.normpath(path)) for path in paths]
     return names if len(set(names)) == len(names) else paths
 

@@ -170,6 +170,7 @@ def draw_in_rows(
     """Draw a row for each side, in the order of `estimates`, and a panel for each metric.
 
     `heading` labels the axis that has the names of the rows. `label` shortens these names.
+    `marks_best` is false if the rows must not read as a ranking.
     """
     results: dict[Row, Result] = {}
     for name, side_estimates in estimates.items():

@@ -52,7 +52,7 @@ _MARKS = re.compile(
 )
 """Every line that matches `_EVENT` contains one of these strings, which are faster to find."""
 _OPTIONAL = ("campaign", "lost", "unreachable", "reached", "removed", "denied", "announced")
-"""The kinds of lines that are skipped in silence if they have no timestamp."""
+"""The kinds of lines that do not count as `unread` if they have no timestamp."""
 _INFO = (
     b"INFO",
     b'"info',
@@ -224,7 +224,7 @@ class HashicorpLog:
         parts = list(accumulate(rewinds, initial=0))
         has_several_logs = parts[-1] > 0
         if has_several_logs and not events[0].host:
-            # Only the part tells the writers apart. Exits have no part, so they are left out.
+            # Without hosts, only `part` tells the servers apart. Exits lack it, so omit them.
             events = [event._replace(part=part) for event, part in zip(events, parts, strict=True)]
         elif self.process:
             exits = (event for event in self.process.events() if event.kind == "exit")
@@ -306,13 +306,13 @@ class HashicorpLog:
                 yield Sign(at_s, self.source, "alive")
 
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
-        """Return the stalls of known length, and the times at which the member stepped down."""
+        """Return the stalls of known length, and the times of step-downs for lack of a quorum."""
         by_writer: dict[tuple[str, int], list[Stall]] = {}
         warned_s: dict[str, float] = {}
         before_step_down = _final_contacts(self.events, lease_ms)
         for check in _lease_checks(self.failed_contacts):
-            # Use only the first line about each follower. A follower that is down is logged at
-            # every check, and its later lines do not show how late the check ran.
+            # Use only the first line since a follower fell silent. A follower that is down is
+            # logged at every check, and its later lines do not show how late the check ran.
             first_warnings = [
                 event
                 for event in check
@@ -326,7 +326,7 @@ class HashicorpLog:
                 earlier = by_writer.setdefault((check[0].host, check[0].part), [])
                 end_s = check[0].at_s
                 start_s = end_s - length_ms / 1000
-                # A leader that is still slow logs one stall in lines that are far apart.
+                # Merge overlaps, because a slow leader logs one stall in lines that are far apart.
                 while earlier and start_s < earlier[-1].end_s:
                     length_ms = max(length_ms, earlier.pop().length_ms)
                 earlier.append(Stall(end_s, length_ms, self.source, "lease"))
@@ -368,7 +368,7 @@ def _contact(line: bytes) -> tuple[str, float]:
 def _final_contacts(events: Sequence[ServerEvent], lease_ms: float) -> set[ServerEvent]:
     """Return the last line about each silent follower that a leader logged as it stepped down.
 
-    A stalled leader has heard from no follower. A leader that stays has merely lost a minority.
+    Only these lines can show a stall, since a stalled leader hears from no follower and steps down.
     """
     delay_s = _STEP_DOWN_LEASES * lease_ms / 1000
     latest: dict[tuple[str, int], dict[str, ServerEvent]] = {}

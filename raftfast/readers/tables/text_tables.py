@@ -21,14 +21,17 @@ from raftfast.readers.text_files import TextFile
 from .cells import NEVER, is_number, is_unit
 
 _SEPARATORS = "|;\t,"
-_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
+_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)  # Excel's "sep=;" line.
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
-_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')
+"""Matches a line that begins with #, unless it begins with a spreadsheet's error such as #N/A. It
+also matches a # after white space, if more white space follows or no separator does."""
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')  # A cell in double quotes.
 _STATES_UNIT = re.compile(
     r"^\W*(?:all |in |units?\b)|\b(?:times?|values|numbers|figures|latenc\w+|rtts?|trips?)"
     r"(?: are| is)?(?: \w+e[dn]| shown)? (?:in |[(\[])",
     re.IGNORECASE,
 )
+"""Matches a remark that may state the unit of the values, such as "times are in ms"."""
 _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
 """Matches a header row whose first column is called "#", which must not be read as a comment."""
 _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
@@ -86,8 +89,6 @@ class TextTable:
     """The rows of a table and the text that surrounds them.
 
     Attributes:
-        file: The file that contains the table.
-        rows: The rows of the table.
         name: The name of the table's sheet, or the table's path in a JSON document.
         titles: The lines of text above the table.
         sections: The titles of all tables whose rows this table joins, by their line.
@@ -206,7 +207,7 @@ def _differ_only_in_numbers(label: str, other: str) -> bool:
 
 
 def _lacks_units(cells: Sequence[str]) -> bool:
-    """Return whether a row has only dashes and blanks. A failed run would still have its number."""
+    """Return whether all cells are dashes or blank. A failed run's row would have a run number."""
     return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 
@@ -376,6 +377,7 @@ def _words(text: str) -> list[str]:
     """Split a line at spaces and tabs, keeping each unit attached to the preceding word."""
     words: list[str] = []
     for word in re.findall(r'"[^"]*"|[^ \t]+', text):
+        # "min" stays a separate word, because it may mean a minimum.
         if words and is_unit(word) and word != "min" and (is_number(words[-1]) or word[0] in "(["):
             words[-1] += f" {word}"
         else:

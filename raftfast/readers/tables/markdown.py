@@ -91,12 +91,12 @@ def _plain_lines(written: tuple[str, ...]) -> tuple[str, ...]:
         lines[at] = "|".join([*map(_without_comment_signs, cells), last])
         is_second_row = at > 0 and "|" in lines[at - 1] and (at == 1 or "|" not in lines[at - 2])
         if is_second_row and _is_delimiter_row(line, lines[at - 1]):
-            lines[at] = "|---|"
+            lines[at] = "|---|"  # GitHub also accepts |-|, which `is_markdown_line` does not.
     return tuple(lines)
 
 
 def _without_comment_signs(cell: str) -> str:
-    """Make a number sign plain text, unless it follows a value, as in "212 # cold"."""
+    """Keep a "#" from starting a comment, unless it follows a value, as in "212 # cold"."""
     if "#" not in cell:
         return cell
     value = clean_cell(cell.partition("#")[0])

@@ -119,14 +119,14 @@ def _is_valid(name: str, written: str) -> bool:
         layer = from_keys({key: value}, source=OVERRIDE, folder=Path.cwd())
         # The layer maps full keys to values. It stores a part of a distribution under the key of
         # the whole distribution.
-        for whole_key, whole_value in layer.values.items():
-            if key.startswith(f"{whole_key}."):  # Such a part must be a single time.
+        for layer_key, layer_value in layer.values.items():
+            if key.startswith(f"{layer_key}."):  # Such a part must be a single time.
                 without_unit = in_numbers(key="", value=value, is_time=True)
                 return isinstance(without_unit, int | float)
             # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
-            if whole_key in PART_KEYS or is_parameter(whole_key) or settings.is_setting(whole_key):
-                return isinstance(whole_value, int | float)
-            parse_key_value(whole_key, whole_value, layer, files={})  # This raises if invalid.
+            if layer_key in PART_KEYS or is_parameter(layer_key) or settings.is_setting(layer_key):
+                return isinstance(layer_value, int | float)
+            parse_key_value(layer_key, layer_value, layer, files={})  # This raises if invalid.
     except InputError:
         return False
     return True

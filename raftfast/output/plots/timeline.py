@@ -1,7 +1,7 @@
 """The plot for `raftfast trace`: the timeline of one election, with a lane for each server.
 
-Horizontal positions run from 0 to 1, and `TimeAxis` maps times to them. A server's id is its
-vertical position, with S0 at the top. Names that end in `_in` are lengths in inches.
+Horizontal positions run from 0 to 1. `TimeAxis` maps times to them, and shortens long waits to
+*folds*. A server's id is its vertical position, with S0 at the top. The suffix `_in` means inches.
 
 A *stretch* is a period in which a server has a role or a *trouble*, such as a pause.
 `has_given_axes` is true if a Python caller has supplied the axes, and so owns the figure.
@@ -257,8 +257,8 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], scale: TimeAxis) ->
 
 
 def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> None:
-    """Draw each message as an arrow from sender to receiver. The arrow of a lost message ends
-    before the next lane, and the arrow of a late message ends at the edge of the plot."""
+    """Draw each message as an arrow from sender to receiver. A lost message's arrow ends half a
+    lane from the sender, and a late message's ends half a lane before the receiver."""
     for kind, (colour, dashes, width) in _MESSAGES.items():
         matching = [message for message in messages if message.kind == kind]
         if not matching:

@@ -114,7 +114,7 @@ def difference(row: Comparison) -> str:
     factor = 100.0 if is_rate(row.metric) else 1.0
     # `shown_ci95` lacks an end (None) that is unknown or would contradict an undecided verdict.
     interval = [None if end is None else factor * end for end in row.shown_ci95]
-    cells = numbers(interval, decimals([interval], digits=2, least=0), _CELL)
+    cells = numbers(interval, places=decimals([interval], digits=2, least=0), width=_CELL)
     low, high = (None if end is None else cell for end, cell in zip(interval, cells, strict=True))
     return interval_text(low, high)
 
@@ -360,7 +360,7 @@ class MetricColumn:
         return cells
 
     def _shown_marks(self) -> list[str]:
-        """Give equal values the same mark. A later column gets none if most sides have one."""
+        """Return the marks to print. Only the first column keeps them if most sides have one."""
         marked = sum(mark != "" for mark in self.marks)
         half = math.ceil(len(self.marks) / 2)
         if not self._is_first_column and marked > half:
@@ -374,7 +374,7 @@ class SideTable:
     """The values of all sides, with a column for each metric.
 
     `ties` says for each metric which sides tie with the best side in a direct test. The sides
-    at the places in `excluded` never count as best. The `leading` metrics get the first columns.
+    whose indices are `excluded` never count as best. The `leading` metrics get the first columns.
 
     Attributes:
         names: The label of each side, the reference first.
@@ -491,28 +491,30 @@ def _may_be_best(
 ) -> list[bool]:
     """Return which sides may be as good as the best.
 
-    The direct tests decide, but the marks must not contradict the table: a side also ties if the
-    table shows no difference between it and the best side.
+    The direct tests decide, but the marks must not contradict the verdicts in the printed table
+    (`rows`). So a side also ties if it is *like* the best side: "same" or "undecided".
     """
     sides = range(len(costs))
     best = costs.index(min(costs))
-    # Whether the table shows no difference between each side and the reference.
     is_like_reference = [True]
     for row in rows:
-        is_like_reference.append(row.verdict in ("same", "undecided") if row else not direct_ties)
-    # The table compares sides only with the reference, so this may lack some sides.
-    is_like_best = {_REFERENCE: is_like_reference[best]}
+        if row:
+            is_like_reference.append(row.verdict in ("same", "undecided"))
+        else:  # The side lacks the metric, so leave it to the direct tests, if there are any.
+            is_like_reference.append(not direct_ties)
     if best == _REFERENCE:
         is_like_best = dict(enumerate(is_like_reference))
+    else:  # The table compares the best side with the reference, but with no other side.
+        is_like_best = {_REFERENCE: is_like_reference[best]}
 
-    # Without direct tests, only the table can rule a side out.
+    # Without direct tests, a side ties with the best side if the table does not compare the two.
     ties = direct_ties or [side == best or side not in is_like_best for side in sides]
     tied_by_table = [side for side, is_like in is_like_best.items() if is_like and not ties[side]]
     if tied_by_table and any(row and Metric.of(row.metric).quantile for row in rows):
         # With few trials beyond a percentile, even a large gap can be undecided. The tie then says
         # nothing about the order of the sides, so none is ruled out.
         return [True] * len(costs)
-    # A side also ties if it costs the same as a tied side, or less than one that the table ties.
+    # A side also ties if it costs as much as a tied side, or no more than one in `tied_by_table`.
     tied_costs = set(compress(costs, ties))
     highest_cost = max((costs[side] for side in tied_by_table), default=-math.inf)
     return [cost in tied_costs or cost <= highest_cost for cost in costs]

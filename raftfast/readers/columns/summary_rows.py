@@ -214,7 +214,7 @@ class _Classifier:
         block_start = 0
         for i, label in enumerate(self._labels):
             if label in statistics:
-                # A label that occurs in several rows may be data, such as an "average" load.
+                # A label may be data if several rows have it, or if it is "average", as for a load.
                 is_sure = self._label_counts[label] == 1 and label != "average"
                 follows_summary = i - 1 in labelled and self._labels[i - 1] != label
                 if is_sure or follows_summary or self._matches_label(i, range(block_start, i)):
@@ -360,7 +360,7 @@ class _Classifier:
         label = self._labels[row].lower().rstrip(".:")
         if len(values) < 2:
             return False
-        # A label such as "p50" is a percentile, unless the previous row is "p49".
+        # A label such as "p50" is a percentile, unless it continues a series of names after "p49".
         if label[1:2].isdigit():
             before = self._labels[above[-1]][1:]
             is_next = before.isdecimal() and len(before) < 4 and f"{int(before) + 1}" == label[1:]

@@ -63,7 +63,7 @@ class NextCommands:
         return []
 
     def refine(self) -> list[Item]:
-        """Return the command that refines the results file, if it can load all strategies."""
+        """Return the command that sweeps finer values, if the results file alone suffices."""
         if not is_command() or self._path == MEMORY or self._code_names:
             return []
         line = command_line(["raftfast", "sweep", as_argument(self._path), "--refine"])

@@ -52,7 +52,7 @@ def without_outliers(
 ) -> list[dict[str, Elections]]:
     """Return a copy of each side's benchmarks, with `outlier_ms` set if a round is an outlier.
 
-    A slow round is no outlier if the benchmark's rounds vary as widely on the other sides.
+    Widely varying rounds on the other sides can keep a slow round from being an outlier.
     """
     rounds_of_sides = [
         {name: rounds for name, times in side.items() if (rounds := _split_rounds(times))}
@@ -95,8 +95,8 @@ def _split_rounds(times: Elections) -> _Rounds | None:
     if moments is None or moments.size < 2:
         return None
     if moments.size < _ROUNDS_MIN:
-        # A slow round stays in this side's mean. It widens this side's spread, so that an equally
-        # slow round stays in the means of the other sides, too.
+        # A slow round stays in this side's mean. It widens this side's spread, which can keep an
+        # equally slow round in the means of the other sides, too.
         return _Rounds(longest_ms=None, others=moments)
     longest_ms = _longest_round_ms(times)
     if longest_ms == math.inf:

@@ -1,8 +1,8 @@
 """The report on how much each key of a sweep matters.
 
 A key's *effect* is the change in the metric, `ranking.by`, from the key's best value to its worst.
-`effect.best` and `effect.worst` map the key to these values. Keys that only vary together share one
-effect. A *point* is one simulated combination of values.
+`effect.best` and `effect.worst` map the key to these values. Keys that only vary together may share
+one effect. A *point* is one simulated combination of values.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Seque
     The notes never advise ignoring one of the `suggested` keys.
     """
     if not ranking.effects:
-        # `limited` counts the points without a value, whose trials reached the time limit.
+        # `limited` counts the finished points without a value.
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
     return [[Strong(largest_effect(ranking))], [_table(ranking)], _notes(ranking, suggested)]
@@ -175,7 +175,7 @@ def _limitations(ranking: Importance) -> list[str]:
 
 
 def _is_relative(ranking: Importance) -> bool:
-    """Return whether the effects also have ratios, as they do if the metric is a time."""
+    """Return whether the effects also have ratios, which requires the metric to be a time."""
     return any(effect.relative for effect in ranking.effects)
 
 
@@ -272,7 +272,7 @@ def _marked_name(effect: Effect) -> str:
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """Name the keys of these values. There are several if they only vary together."""
+    """Name the keys of these values. There are several if they share one effect."""
     return "+".join(map(short_name, values))
 
 

@@ -2,7 +2,7 @@
 
 The *stall metrics*, such as the rate of needless elections, come from separate simulations of
 leader stalls, so more trials do not improve them. A results file never loads the code of a
-strategy. A command can name that code only as FILE.py:Class (`CODE_FILE`).
+strategy. A command can name that code only as FILE.py or FILE.py:Class (`CODE_FILE`).
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class NextCommands:
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
         """Return a command that adds trials to an uncertain result, or else checks stability."""
         recommendation = self.recommendation
-        # If a small fraction of the configurations tie, a sweep of just these is the next step.
+        # If a small fraction of the configurations tie, a narrower sweep may be the next step.
         if narrower := tied_sweep(recommendation, self.command):
             return narrower
         trials = recommendation.trials_to_settle

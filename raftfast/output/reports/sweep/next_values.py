@@ -37,8 +37,8 @@ class NextValues:
     """The values that may improve on a recommendation.
 
     Attributes:
-        rejected: The faster configuration that does not qualify, if there is one. It has a `gap` if
-            the values between it and the winner are worth a sweep.
+        rejected: A competitive configuration that does not qualify, or None. Its `gap`, if any,
+            holds values beside the winner that are worth a sweep.
     """
 
     def __init__(self, recommendation: SweepRecommendation, rejected: Rejected | None) -> None:
@@ -88,7 +88,7 @@ class NextValues:
 
     @cached_property
     def _gaps(self) -> list[Gap]:
-        """The ranges of untried values next to the winner."""
+        """The ranges of untried values next to the best configurations."""
         if self.refinement:
             return self.refinement.gaps
         if self.rejected and self.rejected.gap:
@@ -132,7 +132,7 @@ class NextValues:
         phrases = [
             f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example, key=key)}"
             for key, end, example in extensions
-            if example is not None  # With None, the real system permits no further value.
+            if example is not None  # None means that no permitted value was found.
         ]
         if phrases:
             return f"Try {', or '.join(phrases)}."

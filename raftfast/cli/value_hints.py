@@ -120,7 +120,7 @@ def _is_valid(name: str, written: str) -> bool:
         # The layer maps full keys to values. It stores a part of a distribution under the key of
         # the whole distribution.
         for layer_key, layer_value in layer.values.items():
-            if key.startswith(f"{layer_key}."):  # Such a part must be a single time.
+            if key.startswith(f"{layer_key}."):  # Only a single time is recognised for such a part.
                 without_unit = in_numbers(key="", value=value, is_time=True)
                 return isinstance(without_unit, int | float)
             # Parts of ranges, parameters of formulas and a real system's settings must be numbers.

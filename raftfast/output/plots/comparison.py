@@ -103,7 +103,6 @@ def draw_differences(
 
 
 def _scaled_difference(row: Comparison, factor: float) -> list[float | None]:
-    """Return a row's difference, and the two ends of its interval."""
     amounts = (row.difference, *row.shown_ci95)
     return [None if amount is None else factor * amount for amount in amounts]
 
@@ -116,10 +115,10 @@ def draw_effects(
     facts: str,
     label: Callable[[str], str] = str,
 ) -> Figure:
-    """Draw the effect of each value of a key relative to the reference, one panel per metric.
+    """Draw the effects of a key's values relative to the reference, one metric per panel.
 
-    `means` holds the averages over all groups of points, and each group is drawn as a dot. `label`
-    returns the short name of a value.
+    `means` holds the averages over all groups of points. If there are several groups, they are
+    drawn as dots. `label` returns the short name of a value.
     """
     shown = means[:_VALUES_MAX]
     rows = by_metric(mean.rows for mean in shown)
@@ -167,7 +166,7 @@ def draw_in_rows(
     heading: str,
     marks_best: bool,
 ) -> Figure:
-    """Draw a row for each side, in the order of `estimates`, and a panel for each metric.
+    """Draw the sides as rows, in the order of `estimates`, and a panel for each metric.
 
     `heading` labels the axis that has the names of the rows. `label` shortens these names.
     `marks_best` is false if the rows must not read as a ranking.
@@ -282,7 +281,7 @@ def _draw_distributions(axes: Axes, compared: Compared, names: Sequence[str]) ->
 def _draw_panel(
     axes: Axes, metric: str, rows: Sequence[Comparison | None], names: Sequence[str]
 ) -> None:
-    """Draw the differences in the styles of their curves. A single side also gets its verdict."""
+    """Draw the differences in their curves' styles. A single clear difference gets its verdict."""
     draw_differences(axes, metric, rows, names, styles=range(1, len(names) + 1), margin=0.08)
     axes.set_yticks([])
     axes.spines.left.set_visible(False)

@@ -199,7 +199,7 @@ def _explain_events(axes: Axes, transcript: Transcript, scale: TimeAxis) -> None
 
 
 def time_axis(shown: Timeline) -> TimeAxis:
-    """Return an axis that gives most of its room to the votes and the changes of roles."""
+    """Return an axis that shortens the waits between the votes and the changes of roles."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
     if not messages:  # Only heartbeats arrived, so show the first few.
@@ -207,7 +207,7 @@ def time_axis(shown: Timeline) -> TimeAxis:
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
     marks = {caption.at_ms for caption in shown.captions}
-    # Fold gaps that are long relative to the timeline or a timeout, but not message delays.
+    # Fold gaps that are long relative to the timeline or a timeout, but not typical delays.
     timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
     delays_ms = [message.to_ms - message.from_ms for message in messages]
@@ -258,7 +258,7 @@ def _draw_timers(axes: Axes, timers: Iterable[RunningTimer], scale: TimeAxis) ->
 
 def _draw_messages(axes: Axes, messages: Sequence[Arrow], scale: TimeAxis) -> None:
     """Draw each message as an arrow from sender to receiver. A lost message's arrow ends half a
-    lane from the sender, and a late message's ends half a lane before the receiver."""
+    lane from the sender, and a late message's line ends half a lane before the receiver."""
     for kind, (colour, dashes, width) in _MESSAGES.items():
         matching = [message for message in messages if message.kind == kind]
         if not matching:

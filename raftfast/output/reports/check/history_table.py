@@ -1,4 +1,4 @@
-"""The table of a history, with a row for each version and a column for each metric.
+"""The table of a history, with versions as rows and metrics as columns.
 
 A *trend* is the history of one metric of one scenario. Its `course` has a point for each version
 with a value, and its `bounds` are the points that are only lower bounds. Its `steps` are the
@@ -127,7 +127,7 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
         return ChangeCells()
     if not trend.is_comparable:
         return ChangeCells("the faults differ")
-    # A lower bound proves a change only if it is the last value, and exceeds the first.
+    # Show a change with a lower bound only if that bound is the last value, and exceeds the first.
     if first in trend.bounds or (last in trend.bounds and last.value <= first.value):
         return ChangeCells("?")
     interval = UNKNOWN

@@ -203,7 +203,7 @@ def details(
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
-    """Return the clauses on the primary metric, whatever its verdict, and then the others.
+    """Return the verdicts as clauses, normally beginning with the primary metric.
 
     `band` is the largest relative difference that counts as "same".
     """
@@ -242,7 +242,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 def _clause(row: Comparison, main_time: str) -> _Clause:
     """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:  # A fall to 0 gets these words, and not "100 % less".
+    if row._shown_words == NEVER_OBSERVED:  # These words replace "100 % less".
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")
@@ -294,7 +294,7 @@ def deadline(ms: float) -> str:
 
 
 class MetricColumn:
-    """The values of one metric. Each list has an entry for each side, the reference first.
+    """The values of one metric. Sides are indexed with the reference first.
 
     `rows` compares each other side with the reference, and has None if a side lacks the metric.
     `direct_ties` says which sides tie with the best side in a direct test, if there was one.
@@ -303,6 +303,7 @@ class MetricColumn:
         values: The values, with None for an unknown value, such as the mean of censored trials.
         costs: The numbers by which the sides rank. The lowest is the best, and inf cannot win.
         marks: BEST for the best side, MAYBE for the sides that may be as good, and otherwise "".
+            If all sides tie, none has a mark.
         winner: The index of the side that is clearly the best, or None.
         tied: The indices of the sides that tie for the first place, if other sides are behind them.
     """
@@ -348,7 +349,7 @@ class MetricColumn:
             # It does not matter which server wins an election, and a maximum is mostly noise.
             return [""] * len(self.costs)
         if direct_ties and metric.quantile and not self._is_first_column:
-            # The table shows no verdicts on this percentile, so the direct tests decide alone.
+            # A terminal's overview has no verdicts on this percentile, so the direct tests decide.
             return _marks(self.costs, direct_ties)
         return _marks(self.costs, _may_be_best(rows, self.costs, direct_ties))
 
@@ -360,7 +361,7 @@ class MetricColumn:
         return cells
 
     def _shown_marks(self) -> list[str]:
-        """Return the marks to print. Only the first column keeps them if most sides have one."""
+        """Return the marks to print. Only the first column keeps them if too many are marked."""
         marked = sum(mark != "" for mark in self.marks)
         half = math.ceil(len(self.marks) / 2)
         if not self._is_first_column and marked > half:

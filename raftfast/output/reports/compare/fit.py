@@ -248,8 +248,7 @@ def findings(compared: MeasuredComparison, limit_ms: float, goal: str = "leader"
             f"{compared.simulated_without_leader:,} of {compared.simulated:,} in the simulation"
         )
     passes_test = compared.p >= SIGNIFICANT
-    # A time limit can leave quantiles unknown. A fit is described by its median, and a misfit by
-    # all quantiles below the p99.
+    # The verdict needs these quantiles, but a time limit can leave them unknown.
     *below_p99, _ = compared.quantiles
     needed = [compared.median] if passes_test else below_p99
     if any(row.simulated is None for row in needed):

@@ -126,7 +126,7 @@ class SideTables:
         return worsened
 
     def _weaknesses_of_reference(self, others: Sequence[str]) -> list[str]:
-        """If the reference may win, return the essential metrics in which it is clearly beaten.
+        """If the reference has a winner's mark, return the essential metrics in which it is beaten.
 
         `_worsened_metrics` covers the weaknesses of any other winner.
         """

@@ -2,8 +2,8 @@
 
 A file may hide failed elections, which would make its times look too good. The signs are a line of
 text among the rows, a tally such as "Failed: 3", and empty lines within a single column. A sign
-causes a warning, or an error if the rest of the file confirms it, as missing run numbers do.
-Irregular empty lines count as empty cells, and a time of 0 is an error unless it is an outage.
+can cause a warning, or an error if it is conclusive, as a tally is beside missing run numbers.
+Irregular empty lines may count as empty cells, and an election time of 0 is usually an error.
 
 `wanted` holds the kind of samples and the user's options. The option --failed-if says which rows
 are failed elections, and its value "none" sets `wanted.trusts_rows`, which turns these checks off.
@@ -309,7 +309,7 @@ def _halve_round_trips(
 
 def _check_heading(table: TextTable, names: Sequence[str], column: ChosenColumn) -> None:
     """Raise InputError if the heading of a guessed column does not name an election time."""
-    # `is_named` means that the user chose the column, or that its heading is a documented one.
+    # Here, `is_named` means that the baseline or a documented heading selected the column.
     if not column.is_named and (reason := non_time_reason(table, column.name)):
         remedy = f"confirm it with --column {as_option(names, column.at)}"
         raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
@@ -387,7 +387,7 @@ def _insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -
 
 
 def _are_batches(block_sizes: Sequence[int]) -> bool:
-    """Return whether all blocks are equal in size. After multiples of 5, the last may differ."""
+    """Return whether the blocks look like batches of a fixed size."""
     *sizes, last_size = block_sizes
     if len(set(sizes)) != 1:
         return False

@@ -16,7 +16,7 @@ The values that indicate a failure in a column are its *marks*. Without --failed
 
 The words for failure include failed, error, timeout and aborted (`FAILURE`), and the words that can
 replace a time, such as never or inf (`NEVER`). Capitals and separators in a heading do not matter,
-and neither do affixes such as is_ or _reason.
+and neither do affixes such as is_ or _reason. False, no and 0 are marks only in a column of flags.
 
 A column that fits none of these rules can still be a *suspect*. It is reported, and may reject the
 file if the times of its marked rows look like those of aborted runs.
@@ -108,7 +108,7 @@ class Outcomes:
     def find_failures(self, criteria: Sequence[str] = ()) -> set[int]:
         """Return the indices of the failed rows, by the user's or the default criteria.
 
-        The table gets a note on each column that decided, and a warning for each suspect.
+        The table gets a note on each column that decided, and warnings about suspects.
         """
         failed: set[int] = set()
         has_criteria = NONE in criteria
@@ -200,7 +200,7 @@ class Outcomes:
     def _report_best_suspect(
         self, name: str, timed: Sequence[tuple[str, float]], likely: set[str], *, has_failures: bool
     ) -> None:
-        """Reject the rarest value whose times stand out, or warn of one that its wording suggests.
+        """Report the rarest value whose times stand out, or else one that the wording suggests.
 
         `timed` has the cell and the time of each row that is not known to have failed.
         """

@@ -1,7 +1,7 @@
 """Separates the samples in a column from summary rows, such as totals and averages.
 
 A summary is recognised by its label, or by a value that equals a statistic of the rows above it. A
-label such as "max" could also name a server, so its value must match as well. `STATISTIC_OR_NAME`
+label such as "max" could also name a server, so it does not always suffice. `STATISTIC_OR_NAME`
 matches such labels, and `STATISTIC` the unambiguous ones, such as "mean". `NEVER` matches a cell
 for an election without a leader, such as "timeout".
 
@@ -53,7 +53,7 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
 
     classifier = _Classifier(rows, column.at)
     summary_rows, ambiguous_rows = classifier.classify()
-    if not wanted.trusts_rows:  # The user has not said that every row with a time is a sample.
+    if not wanted.trusts_rows:
         for i in ambiguous_rows:
             problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
             remedy = _remedy(wanted, "number it")
@@ -96,8 +96,7 @@ def _is_title(row: Row) -> bool:
 
 
 def _remedy(wanted: Wanted, edit: str) -> str:
-    # Latencies are named in a scenario file, and election times on the command line. Either option
-    # sets `trusts_rows`.
+    # Either option sets `trusts_rows`.
     option = 'rows = "all"' if wanted.is_latency else "--failed-if none"
     return f"to count the row, {edit} or add {option}, and otherwise delete it"
 
@@ -198,7 +197,7 @@ class _Classifier:
         return self._last_numbered is not None and row < self._last_numbered
 
     def classify(self) -> _Classification:
-        """Find the summary rows. A row for an election without a leader is never a summary."""
+        """Find the summary rows. A row whose time is a word such as "timeout" is never one."""
         labelled = self._labelled_summaries()
         if self._last_numbered is None:
             found = _Classification(labelled | self._last_block(labelled), ambiguous=[])
@@ -347,7 +346,7 @@ class _Classifier:
         total = math.fsum(values)
         if total > 2 * max(values) and self._equals_any(row, [total]):
             return "sum"
-        # A sample may equal the mean, but would not have more decimal places than the others.
+        # A sample may equal the mean, but rarely has more decimal places than the others.
         is_mean = self._equals_any(row, [total / len(values)])
         return "mean" if is_mean and self._decimals(row) > max(map(self._decimals, above)) else ""
 

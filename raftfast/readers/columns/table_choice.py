@@ -220,8 +220,8 @@ def _find_candidates(
 ) -> list[Choice]:
     """Return each table that may hold the samples, with its column.
 
-    If there are several tables, `timed` lists those that seem to hold times. If one of them has no
-    clear column but is more likely than every candidate, its error is raised.
+    If there are several tables, `timed` lists those that seem to hold times. If the longest of
+    those without a clear column is more likely than every candidate, its error is raised.
     """
     failed_tables: list[tuple[TextTable, InputError]] = []
 
@@ -245,7 +245,7 @@ def _find_candidates(
     # Skip the Markdown tables that list only settings or servers, unless --column gives a heading.
     if not wanted.column or wanted.column.isdecimal():
         tables = [table for table in tables if not table.is_setup] or tables
-    # This skips each table that raises InputError, and raises only if all tables do.
+    # This skips each table that raises InputError, and raises if no table could be read.
     candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]
     if failed_tables:
         alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))

@@ -70,7 +70,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
     Round-trip times are halved, and a missing round trip is taken from the opposite direction.
     """
     tables = tables_in(path, at, folder, spaces=True)  # A line such as "1 240" is two cells.
-    # This skips each table that raises InputError, and raises only if all tables do.
+    # This skips each table that raises InputError, and raises if no table could be read.
     matrices = read_each_table(tables, lambda table: _read(table, round_trip))
     if len(matrices) > 1:
         names = listed(table.name for table, _ in matrices)
@@ -415,7 +415,7 @@ def _align_rows(
     left_out["row"] += [name for name in row_names if normalise_name(name) not in rows_by_key]
 
     if len(kept_columns) != len(rows_by_key):
-        return column_names, rows  # `_check_square` reports this.
+        return column_names, rows  # `_check_square` rejects a table that is not square.
     if {column_keys[i] for i in kept_columns} != rows_by_key.keys():
         shown = f"columns are {listed(column_names)}, rows {listed(row_names)}"
         raise table.file.fail(f"{shown}; must have the same names")

@@ -5,7 +5,7 @@ with the same headings are pooled, and `split_table` parses their rows. The text
 the other tables, are kept because they may name the unit or report failed elections.
 A *setup* table lists the *settings* or the servers of an experiment, instead of its times.
 
-A *rule* is a line such as |---|. `is_markdown_line` holds for a rule and for a code fence. `NEVER`
+A *rule* is a line such as |---|. `is_markdown_line` holds for a rule and for a ``` fence. `NEVER`
 matches a cell for an election without a leader, such as "timeout".
 """
 
@@ -125,8 +125,9 @@ def _is_delimiter_row(line: str, header_row: str) -> bool:
 
 
 def markdown_tables(file: TextFile, *, spaces: bool) -> list[TextTable]:
-    """Return the tables of a file for which `has_markdown_table` holds, named by their titles.
+    """Return the tables of a file for which `has_markdown_table` holds.
 
+    Several tables are named by their titles, or else numbered.
     Numbers outside the tables may form a further table.
     The text of a section belongs to all tables if the section has no times of its own.
     With `spaces`, a line such as "1 240" is two cells instead of one number.
@@ -218,7 +219,7 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
 
 
 def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
-    """Return the rows of a table that lists only failed runs. The first cell names the run."""
+    """Return the rows of failed runs. `timed_runs` names the runs in the table of times."""
     if _FAILED_RUNS.fullmatch(section.title.lower()):
         is_labelled = True
     elif section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #"):

@@ -68,8 +68,8 @@ def _stored_trials(store: Store, point: int) -> Histograms | None:
 
 
 def distinct_points(spec: Spec) -> list[int]:
-    """Return the first and the last point, and a few variants of each table, such as [network]."""
-    # Include a point whose heartbeat interval is rounded to ticks, if there is one.
+    """Return the first and the last point, and points that vary tables such as [network]."""
+    # If the heartbeat interval is swept, include a point at which it is rounded to ticks, if any.
     points = {0, spec.size - 1, *first_rounded(spec)}
     for table in ("cluster", "scenario", "timeouts", "protocol", "network", "node", "stop"):
         points.update(spec.distinct_points(table)[:_POINTS_PER_TABLE_MAX])

@@ -2,8 +2,9 @@
 
 A *page* holds the metrics of one member, from its /metrics endpoint or from Prometheus. Its `kept`
 holds the (time, value) pairs of some series, by name. A log's `own_ids` are the members that wrote
-it, and its `other_ids` are the members that it mentions. It `is_from_leader` if it reports late
-heartbeats. Its `unreachable` are the peers of failed probes, but only if it has no info lines.
+it, and its `other_ids` are the leaders and heartbeat recipients that it names. It `is_from_leader`
+if it reports late heartbeats. Its `unreachable` are the peers of failed probes, but only if it has
+no info lines.
 
 A *pause* is a member's late heartbeat or slow disk write, and a *stall* is a pause of the leader.
 In a *shutdown*, a majority or every member with a log had stopped. A `Sign` is evidence about an
@@ -80,8 +81,8 @@ that startup are treated as unknown."""
 _INFO_FRACTION_MIN = 0.9
 """Elections count as hidden unless logs with info lines cover this fraction of the time."""
 _PAGE_LAG_S = 120
-"""A page may have been read this many seconds after its `taken_s`, which can be merely the time of
-etcd's last garbage collection."""
+"""A page may have been read up to this many seconds after its `taken_s`, which can be merely the
+time of etcd's last garbage collection."""
 _EXIT_S = 10
 """Kubernetes controllers that lose their leases within this many seconds count as one loss."""
 _LATE_INTERVALS = 2
@@ -180,7 +181,7 @@ class EtcdSummary:
         )
 
     def _invent_writers(self) -> None:
-        """Make up member ids, for logs in which no line names a member.
+        """Make up member ids for the logs, if no current member is known.
 
         Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
         different members.
@@ -299,8 +300,8 @@ class EtcdSummary:
         days = timeline.leader_seconds(self.covered) / DAY_S
         last_leader = timeline.leader_at(math.inf) or _ANY_LEADER
         idle_s = logged.end_s - Spans(self.covered.get(last_leader, ())).end_s
-        # Logs that end within COLLECTED_S of each other were collected together. Without outages,
-        # the leader's log then ends early only because a healthy leader logs little.
+        # Logs that end within COLLECTED_S of each other count as collected together. Without
+        # outages, the leader's log then ends early only because a healthy leader logs little.
         if days and idle_s < COLLECTED_S and not all_outages:
             days += idle_s / DAY_S
         return days
@@ -683,7 +684,7 @@ def _implied_campaigns(log: EtcdLog, start_s: float) -> Iterator[Sign]:
     for lost, found in pairwise(events):
         is_search = lost.kind == "lost" and found.kind in ("elected", "led")
         if is_search and lost.at_s >= start_s:
-            # Signs that are less than `GAP_S` apart belong to the same outage.
+            # Repeat the sign, because a gap of more than `GAP_S` would end the outage.
             times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
             yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
 
@@ -719,7 +720,7 @@ def _unreachable_peers(logs: Sequence[EtcdLog], size: int) -> list[Unreachable]:
         reports += [PeerReport(at_s, peer) for at_s, peer in log.failed_probes]
         reports += [PeerReport(at_s, peer, is_reached=True) for at_s, peer in log.reconnections]
     end_s = Spans(log.span for log in logs if log.span).end_s
-    # A gap of GAP_S between failed probes suggests a recovery, unless lines were skipped.
+    # A gap of over GAP_S between failed probes suggests a recovery, unless lines were skipped.
     gap_s = math.inf if any(log.skips_probes for log in logs) else GAP_S
     return still_unreachable(reports, end_s, size, gap_s)
 

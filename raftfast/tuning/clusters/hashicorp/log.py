@@ -169,7 +169,7 @@ class HashicorpLog:
     """The events so far, with timestamps that may lack their year until `finish`."""
     _samples: list[Time] = field(default_factory=list)
     _error_line: bytes = b""
-    """The latest error line, which is kept because a step-down may follow it."""
+    """The latest line with a local error, which is kept because a step-down may follow it."""
 
     @property
     def failed_contacts(self) -> list[ServerEvent]:
@@ -312,7 +312,7 @@ class HashicorpLog:
         before_step_down = _final_contacts(self.events, lease_ms)
         for check in _lease_checks(self.failed_contacts):
             # Use only the first line since a follower fell silent. A follower that is down is
-            # logged at every check, and its later lines do not show how late the check ran.
+            # logged repeatedly, and its later lines do not show how late the check ran.
             first_warnings = [
                 event
                 for event in check
@@ -368,7 +368,7 @@ def _contact(line: bytes) -> tuple[str, float]:
 def _final_contacts(events: Sequence[ServerEvent], lease_ms: float) -> set[ServerEvent]:
     """Return the last line about each silent follower that a leader logged as it stepped down.
 
-    Only these lines can show a stall, since a stalled leader hears from no follower and steps down.
+    A stall counts only with such a line, because a leader that stays has merely lost a minority.
     """
     delay_s = _STEP_DOWN_LEASES * lease_ms / 1000
     latest: dict[tuple[str, int], dict[str, ServerEvent]] = {}

@@ -1,8 +1,8 @@
-"""Recognises scenarios in which no cluster could keep a leader, as no majority is left.
+"""Recognises scenarios whose faults may leave the cluster without a majority.
 
 An event either occurs once, within the range `at_ms`, or repeats every `every_ms` on average. It
 lasts for a time from the distribution `for_ms`. Without `for_ms`, only another event can end it.
-It affects the servers `who`, the links between `from_` and `to`, or the `groups` of a partition.
+A fault affects the servers `who`, the links between `from_` and `to`, or a partition's `groups`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _REPAIRS = {"crash": "restart", "pause": "resume", "block": "unblock"}
 
 
 class _Span(NamedTuple):
-    """The period in which a fault that occurs once may be active."""
+    """The period in which a fault that occurs once may be active, if it has its median length."""
 
     fault: Event
     start_ms: float
@@ -51,7 +51,7 @@ def loses_majority(scenario: Simulated) -> bool:
 
 
 def _usual_count(fault: Event, scenario: Simulated) -> int:
-    """Return how many repetitions of a fault are usually active at the same time."""
+    """Estimate how many repetitions of a fault are usually active at the same time."""
     if fault.for_ms is None or not fault.every_ms:
         return 0
     return min(round(median_ms(fault.for_ms) / fault.every_ms), scenario.cluster.nodes)
@@ -85,7 +85,7 @@ def _repairs(event: Event, fault: Event) -> bool:
 
 
 def _picks_by_role(event: Event) -> bool:
-    """Return whether an event has "leader", "follower" or "random" instead of ids."""
+    """Return whether `who`, `from_` or `to` is "leader", "follower" or "random"."""
     return any(isinstance(servers, str) for servers in (event.who, event.from_, event.to))
 
 
@@ -96,7 +96,7 @@ def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
     if any(_splits_majority(event, len(voters), cluster.votes_needed) for event in events):
         return False
 
-    # The initial crash, and each event that gives no id, is assumed to hit one more voter.
+    # The initial crash, and each event with a role or "random", is assumed to hit one more voter.
     unknown_losses = 1 if scenario.scenario.kind == "leader-crash" else 0
     for event in events:
         if isinstance(event.who, tuple):

@@ -400,7 +400,7 @@ def _rows_with_bounds(
     """Return each point's row, with its name and the lower bounds of its unknown results."""
     needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
     needed += layout.ranges + layout.extra + query.filtered_columns
-    derived = [name for name in needed if name not in result.columns]  # These are not stored.
+    derived = [name for name in needed if name not in result.columns]
     rows = {
         row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
         for row in result.rows_of(points, derived)
@@ -460,7 +460,7 @@ def _bins_by_key(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
 def _add_safest_regions(
     result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, qualified: Sequence[int]
 ) -> None:
-    """Give each group the ranges in which the largest fraction of its points is `qualified`."""
+    """Give each group the ranges with about the largest fraction of `qualified` points."""
     bins = _bins_by_key(result, keys)
     # The range of the first key comes from its values. Each other key may be restricted to one bin.
     first_key_values = np.array(result.table.columns(keys)[0], float)
@@ -613,7 +613,7 @@ def _frontiers(
     """Return the points of each group that are not dominated in two columns, sorted by `by`.
 
     A point dominates another point if it is better in one column and at least as good in the other
-    column. Points with a missing value, and points that never elect a leader, are omitted.
+    column. Points with a missing value, and points whose trials are all censored, are omitted.
     """
     finished = result["point"]
     # Choose the signs so that smaller is better in both coordinates.

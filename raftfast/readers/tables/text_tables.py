@@ -89,9 +89,9 @@ class TextTable:
     """The rows of a table and the text that surrounds them.
 
     Attributes:
-        name: The name of the table's sheet, or the table's path in a JSON document.
+        name: The table's sheet, its path in a JSON document, or its title or number in Markdown.
         titles: The lines of text above the table.
-        sections: The titles of all tables whose rows this table joins, by their line.
+        sections: The titles of the tables that this table joins, and any Markdown text, by line.
         comments: The comments above the table.
         notes: Remarks that tell the user how the file was read.
         left_out: The labels of the unused parts by their kind, such as "row", also for the user.
@@ -100,7 +100,7 @@ class TextTable:
         ambiguities: The warnings to issue if the table is used.
         is_hidden: Whether the table is a hidden sheet.
         is_setup: Whether the table only lists the settings or the servers of a Markdown report.
-        document: The JSON document that contains the table.
+        document: The whole JSON document, if this is its first table.
         unselected: The rows outside the chosen group. They still show how numbers are written.
         outer: The fields of the records around each row, if the table joins several JSON lists.
         parts: If the table joins Markdown tables, a function for each title that reads its rows.
@@ -207,7 +207,10 @@ def _differ_only_in_numbers(label: str, other: str) -> bool:
 
 
 def _lacks_units(cells: Sequence[str]) -> bool:
-    """Return whether all cells are dashes or blank. A failed run's row would have a run number."""
+    """Return whether a row has several cells, and nothing but dashes and brackets in them.
+
+    A failed run's row would have a run number.
+    """
     return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 

@@ -17,8 +17,7 @@ from msgspec.structs import replace
 from .election_times import ElectionTimes
 
 Files = dict[str, dict[str, ElectionTimes]]
-"""The benchmarks of one side of a comparison, by their file or folder and then by their name, which
-may be ""."""
+"""Benchmarks by their file or folder, and then by their name, which may be ""."""
 
 _NUMBER = re.compile(r"[-_. ]?(\d{1,18})")
 _SAMPLE = "sample.json"

@@ -82,12 +82,12 @@ def summarise(
     stalls, unmeasured = _stalls(logs, timers.lease_ms)
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
-    # These logs do not name their member, so group the starts and exits by host or by file.
+    # The starts and exits do not name their member, so group them by host or by file.
     events_by_member = add_unnamed_files(identified={}, covered={}, files=files)
     servers = server_histories(logs)
 
-    # The simulated cluster has the smallest odd size that fits the leaders' lines. The files, or
-    # the voters that a server lists when it starts, can show that the real cluster is larger.
+    # The simulated cluster has the smallest odd size of 3 or more that fits the leaders' lines. The
+    # files, or the voters that a server lists when it starts, can show that the real one is larger.
     fewest_nodes = _fewest_nodes(logs)
     size = max(fewest_nodes, len(events_by_member), *(log.voters for log in logs))
     lacks_servers = len(servers) < size
@@ -104,7 +104,7 @@ def summarise(
     first_campaign_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events_by_member, size, logged_ms, logged_outages, first_campaign_s)
     all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
-    has_info = any(log.has_info for log in logs)  # Only lines at level INFO report elections.
+    has_info = any(log.has_info for log in logs)  # A winner logs its election at level INFO.
     has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
         members=tuple(Member(f"server {i + 1}", name=None, days=None) for i in range(fewest_nodes)),
@@ -144,7 +144,7 @@ def _includes_leader(
     logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory], size: int
 ) -> bool:
     """Return whether a server's log shows it leading, or the logs are from all `size` servers."""
-    if any(server.last_led_s > -math.inf for server in servers):  # -inf means that it never led.
+    if any(server.last_led_s > -math.inf for server in servers):
         return True
     hosts = {host for log in logs for host in log.hosts}
     return max(len(hosts), count_simultaneous(servers)) >= size

@@ -18,11 +18,11 @@ _TYPICAL_QUANTILE = 0.4
 probes open a new connection, which takes long with TLS even on a fast link. It is not much lower,
 because this end can have zeros too."""
 _SAME_LINK_FACTOR = 4.0
-"""The two ends of a link agree within this factor, although each bucket spans a factor of two."""
+"""Two ends of a link count as agreeing within this factor. A bucket spans a factor of two."""
 
 
 def drop_unanswered_probes(pages: Sequence[Page]) -> None:
-    """Empty the lowest bucket of each link whose other end shows that it is slow.
+    """Empty the lowest bucket of a link's probes if both ends agree that the link is slow.
 
     A page is one member's /metrics. Its `round_trips` has a histogram for each peer.
     """

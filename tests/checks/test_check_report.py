@@ -272,3 +272,13 @@ def test_only_an_edit_of_the_user_can_be_undone(tmp_path, untimed_checks, key, i
     verdict = raftfast.check("paper", trials=20, against=baseline, thresholds={"mean": "<= 1"})
     verdict._report.checked[0].changes.append(KeyChange(key, "1", "2", ("then", "now")))
     assert ("Undo or adjust" in verdict._repr_html_()) == is_advised
+
+
+@pytest.mark.slow
+def test_a_baseline_with_a_milder_finding_does_not_accept_a_collapse(tmp_path, untimed_checks):
+    keys = 'nodes = 3\nlatency_ms = 100\nthresholds = { "election_ms.mean" = "<= +5%" }\n'
+    (tmp_path / "raftfast.toml").write_text(SMALL + keys, "utf-8")
+    assert run(tmp_path, "check --save baseline.json")[0] == 0
+    code, text = run(tmp_path, "check --allow-changed -p loss=0.4")
+    assert code == 3
+    assert "No leader lasts in prod" in text and "--save" not in text

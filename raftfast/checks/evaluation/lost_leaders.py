@@ -28,8 +28,16 @@ def lost_leader_breach(checked: CheckedScenario, reference: Reference) -> CheckR
 
 
 def is_accepted(checked: CheckedScenario) -> bool:
-    """Return whether the user saved the baseline although its leader did not last either."""
-    return checked.reference is not None and bool(checked.reference.leader_problem)
+    """Return whether the user saved the baseline although its leader did not last either.
+
+    A different finding in the baseline suffices only if it is a collapse, or if an outage metric is
+    turned off.
+    """
+    if checked.reference is None or not checked.reference.leader_problem:
+        return False
+    if checked.reference.leader_problem in (checked.record.leader_problem, COLLAPSE):
+        return True
+    return any(metric.startswith(OUTAGE_METRICS) for metric in checked.entry.off)
 
 
 def _was_known(problem: str, reference: Reference) -> bool:

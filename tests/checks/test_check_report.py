@@ -282,3 +282,13 @@ def test_a_baseline_with_a_milder_finding_does_not_accept_a_collapse(tmp_path, u
     code, text = run(tmp_path, "check --allow-changed -p loss=0.4")
     assert code == 3
     assert "No leader lasts in prod" in text and "--save" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategies", ["slots,uniform", "slots --strategy uniform"])
+def test_the_first_baseline_keeps_several_strategies(tmp_path, untimed_checks, strategies):
+    thresholds = 'thresholds = { "election_ms.mean" = "<= 5s" }\n'
+    (tmp_path / "raftfast.toml").write_text(SMALL + thresholds, "utf-8")
+    check = f"check --strategy {strategies}"
+    assert follow_advice(tmp_path, run(tmp_path, check)[1]) == 0
+    assert "Nothing changed" in run(tmp_path, check)[1]

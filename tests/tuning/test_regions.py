@@ -126,3 +126,9 @@ def test_a_few_slow_probes_of_one_end_do_not_turn_stalls_into_round_trips(tmp_pa
     probes_ms = dict.fromkeys(DIRECTIONS, [0.08] * 17_280 + [150] * 6)
     probes_ms["c3", "a1"] = probes_ms["c3", "b2"] = [1.2] * 20
     assert max(links_ms(tmp_path, probes_ms)) <= 0.1
+
+
+def test_zeros_are_dropped_although_the_median_probe_of_their_end_opens_a_connection(tmp_path):
+    probes_ms = dict.fromkeys(DIRECTIONS, [50, 215] * 50)
+    probes_ms["a1", "c3"] = probes_ms["b2", "c3"] = [0] * 48 + [50, 215] * 50 + [215]
+    assert links_ms(tmp_path, probes_ms) == pytest.approx([50] * 3, rel=0.1)

@@ -39,13 +39,17 @@ def drop_unanswered_probes(pages: Sequence[Page]) -> None:
                 continue
             answered = probes.without_zeros()
             # If only much slower probes remain, they were stalls, and the link is fast after all.
-            if (answered.median_ms() or 0.0) <= _SAME_LINK_FACTOR * other_end_ms:
+            if _typical_ms(answered) <= _SAME_LINK_FACTOR * other_end_ms:
                 page.round_trips[peer] = answered
 
 
 def _slow_round_trip_ms(probes: Cumulative) -> float | None:
     """Return the median of one end's probes, if they show that the link is slow."""
-    histogram = probes.histogram()
-    if histogram is None or histogram.quantile_ms(_TYPICAL_QUANTILE) < _SLOW_LINK_MS:
+    if _typical_ms(probes) < _SLOW_LINK_MS:
         return None
     return probes.median_ms()
+
+
+def _typical_ms(probes: Cumulative) -> float:
+    histogram = probes.histogram()
+    return 0.0 if histogram is None else histogram.quantile_ms(_TYPICAL_QUANTILE)

@@ -198,9 +198,9 @@ def _add_failures(
         # A summary that shares its title with a table describes only that table.
         is_about_another = section.title not in own_titles and tables_per_title[section.title] > 1
         if section.headings != pool[0].headings and not is_about_another:
-            # Skip the header row and the rule. Rows that continue a table below a new title have
-            # neither, so their first two rows are not searched.
-            body = section.rows[2:]
+            # Skip the header row and the rule. A table that continues below a title has neither.
+            has_header_row = _is_header_row(file.lines, section.rows[0])
+            body = section.rows[2:] if has_header_row else section.rows
             rows = [_cells(file.lines[at]) for at in body]
             # `fields` takes counts such as "failed 2", and `strays` takes rows of failed runs.
             # Both are later searched for failed elections that the times do not show.

@@ -221,6 +221,7 @@ def test_a_comment_in_a_code_block_is_no_title(tmp_path):
         "| run | error |\n|---|---|\n| 7 | no leader |\n| 8 | timeout |",
         "| metric | value |\n|---|---|\n| runs | 8 |\n| failed | 2 |",
         "| runs | failed |\n|---|---|\n| 8 | 2 |",
+        "| run | error |\n|---|---|\n\n## Second day\n\n| 7 | no leader |\n| 8 | timeout |",
     ],
 )
 def test_failures_in_another_table_are_not_lost(tmp_path, failures, is_first):

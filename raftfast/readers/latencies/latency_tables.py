@@ -414,9 +414,7 @@ def _align_rows(
     ]
     left_out["row"] += [name for name in row_names if normalise_name(name) not in rows_by_key]
 
-    if len(kept_columns) != len(rows_by_key):
-        return column_names, rows  # `_check_square` rejects a table that is not square.
-    if {column_keys[i] for i in kept_columns} != rows_by_key.keys():
+    if sorted(column_keys[i] for i in kept_columns) != sorted(rows_by_key):
         shown = f"columns are {listed(column_names)}, rows {listed(row_names)}"
         raise table.file.fail(f"{shown}; must have the same names")
     aligned = []

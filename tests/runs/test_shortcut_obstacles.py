@@ -80,6 +80,13 @@ def test_the_key_that_disables_a_shortcut_is_named(keys, culprit):
         assert culprit in str(obstacle.suspect)
 
 
+@pytest.mark.parametrize("server", [0, 2])
+def test_a_formula_is_judged_by_the_shortest_timeout_of_any_server(server):
+    keys = {**STEADY, "strategy": "low_ms + 10*u", "network.latency_ms": 20}
+    keys["timeouts.server"] = [{"id": server, "election_ms": [60, 70]}]
+    assert find_obstacle(Scenario.from_dict(keys)).suspect.key == "network.latency_ms"
+
+
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])
 def test_a_table_of_latencies_is_named_by_its_own_key(key, tmp_path):
     (tmp_path / "m.csv").write_text("0,900,900\n900,0,900\n900,900,0\n", "utf-8")

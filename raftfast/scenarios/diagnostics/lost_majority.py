@@ -93,7 +93,7 @@ def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
     """Return whether some voter certainly reaches a majority while all these events hold."""
     cluster = scenario.cluster
     voters = set(cluster.voters) & set(cluster.running)
-    if any(_splits_majority(event, len(voters), cluster.votes_needed) for event in events):
+    if any(_splits_majority(event, voters, cluster.votes_needed) for event in events):
         return False
 
     # The initial crash, and each event with a role or "random", is assumed to hit one more voter.
@@ -139,10 +139,14 @@ def _has_fixed_sides(event: Event) -> bool:
     return all(isinstance(server, int) for group in event.groups for server in group)
 
 
-def _splits_majority(event: Event, voter_count: int, votes_needed: int) -> bool:
+def _splits_majority(event: Event, voters: set[int], votes_needed: int) -> bool:
     """Return whether an event is a partition in which every side is too small to elect."""
     if event.do != "partition" or not isinstance(event.groups, tuple):
         return False
-    sizes = [len(group) for group in event.groups]
-    unlisted = voter_count - sum(sizes)  # These servers form one more side.
+    # A role is assumed to stand for a voter. Learners and servers that are down add no vote.
+    sizes = [
+        sum(isinstance(server, str) or server in voters for server in group)
+        for group in event.groups
+    ]
+    unlisted = len(voters) - sum(sizes)  # These servers form one more side.
     return max(*sizes, unlisted) < votes_needed

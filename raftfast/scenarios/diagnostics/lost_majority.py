@@ -34,7 +34,7 @@ def loses_majority(scenario: Simulated) -> bool:
     faults = [event for event in events if event.do in (*_SILENCING, *_CUTTING)]
     spans = [_span(fault, events) for fault in faults if fault.at_ms is not None]
     repeated = [fault for fault in faults if fault.at_ms is None]
-    if any(fault.for_ms is None and fault.do in _SILENCING for fault in repeated):
+    if any(_silences_for_good(fault) and _picks_by_role(fault) for fault in repeated):
         return True  # Such a fault is assumed to take down every server eventually.
 
     background = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
@@ -50,8 +50,14 @@ def loses_majority(scenario: Simulated) -> bool:
     return False
 
 
+def _silences_for_good(fault: Event) -> bool:
+    return fault.for_ms is None and fault.do in _SILENCING
+
+
 def _usual_count(fault: Event, scenario: Simulated) -> int:
     """Estimate how many repetitions of a fault are usually active at the same time."""
+    if _silences_for_good(fault):
+        return 1  # Further repetitions hit the same servers.
     if fault.for_ms is None or not fault.every_ms:
         return 0
     return min(round(median_ms(fault.for_ms) / fault.every_ms), scenario.cluster.nodes)

@@ -87,6 +87,8 @@ def _repairs(event: Event, fault: Event) -> bool:
         return False
     if _picks_by_role(fault):
         return False  # The same role may stand for another server by then.
+    if isinstance(fault.who, tuple) and isinstance(event.who, tuple):
+        return set(fault.who) <= set(event.who)
     return (fault.who, fault.from_, fault.to) == (event.who, event.from_, event.to)
 
 

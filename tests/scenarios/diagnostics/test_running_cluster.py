@@ -3,7 +3,7 @@
 import pytest
 
 from raftfast import Scenario
-from raftfast.scenarios.diagnostics.running_cluster import with_even_loss
+from raftfast.scenarios.diagnostics.running_cluster import with_even_loss, with_lasting_leader
 
 # Every possible leader has a lossy link.
 LINKS = [{"from": 0, "to": 1, "loss": 0.3}, {"from": 1, "to": 2, "loss": 0.3}]
@@ -26,3 +26,19 @@ LINKS = [{"from": 0, "to": 1, "loss": 0.3}, {"from": 1, "to": 2, "loss": 0.3}]
 def test_a_lossy_link_remains_if_one_follower_can_depose_the_leader(keys, loss):
     cluster = Scenario.from_dict({"network.link": LINKS}).replace(nodes=3, **keys)
     assert [link.loss for link in with_even_loss(cluster).network.link] == [loss, loss]
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_protected"),
+    [
+        ({"pre_vote": "log"}, False),
+        ({"pre_vote": "dry-run"}, False),
+        ({"pre_vote": "on", "quirks": ["pre-vote-without-lease"]}, False),
+        ({"pre_vote": "on"}, True),
+        ({"pre_vote": "off", "sticky": "min"}, True),
+    ],
+    ids=str,
+)
+def test_the_best_leader_is_assumed_only_if_no_follower_can_depose_it(keys, is_protected):
+    cluster = Scenario.from_dict({"network.link": LINKS[:1]}).replace(nodes=3, **keys)
+    assert with_lasting_leader(cluster).cluster.leader == (2 if is_protected else None)

@@ -140,3 +140,21 @@ def test_resuming_corrects_a_strategy_that_learns(marks, strategy, is_outdated, 
     assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
     code = {"strategy": strategy} if strategy is Backoff else {}
     assert state(raftfast.sweep("a.db", **code)) == (NEW if is_outdated else OLD, False)
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    ("pre_vote", "loss", "is_outdated"),
+    [("dry-run", 0.3, True), ("dry-run", 0, False), ("on", 0.3, False), ("log", 0.3, False)],
+)
+def test_resuming_corrects_a_leader_that_pre_vote_does_not_protect(
+    pre_vote, loss, is_outdated, monkeypatch
+):
+    keys = {"pre_vote": pre_vote, "network.link": [{"from": 0, "to": 1, "loss": loss}]}
+    with monkeypatch.context() as earlier:
+        earlier.setattr(stall_metrics, "STALL_MARKS", MARKS_OF_0_18)
+        earlier.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [OLD] * 12)
+        raftfast.sweep("paper", "a.db", vary={"nodes": [3]}, trials=5, stalls=RARE, **keys).close()
+    monkeypatch.setattr(stall_metrics, "measure_stalls", lambda *_, **__: [NEW] * 12)
+    assert state(raftfast.SweepResult.open("a.db")) == (OLD, is_outdated)
+    assert state(raftfast.sweep("a.db")) == (NEW if is_outdated else OLD, False)

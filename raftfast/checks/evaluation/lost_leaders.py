@@ -11,7 +11,7 @@ from raftfast.scenarios.diagnostics.lost_majority import loses_majority
 from .fallback_checks import OUTAGE_METRICS
 from .outcomes import CheckedScenario
 
-_LASTING = Threshold("unavailable_ms.mean", "(for every check)", of="absolute")
+_LASTING = Threshold("unavailable_ms.mean", "(for every check)", of="value")
 _WORDS = 'the leader does not last, which is allowed only if this metric is "off"'
 
 

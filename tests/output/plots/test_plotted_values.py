@@ -60,7 +60,7 @@ def test_runs_are_drawn_with_verdict_and_threshold_and_noise_does_not_set_the_sc
 
 
 def test_a_check_is_drawn_relative_to_its_baseline():
-    threshold = SimpleNamespace(is_relative=True, bounds=lambda reference: (None, reference / 20))
+    (threshold,) = read({"terms.mean": "<= +5%"}, None)["terms.mean"]
     common = {"label": "m", "reference": 200, "threshold": threshold, "has_own_threshold": True}
     passed = SimpleNamespace(title="a", status="ok", value=196, ends=(-8, 2), **common)
     failed = SimpleNamespace(title="b", status="breached", value=240, ends=(30, 60), **common)
@@ -68,6 +68,21 @@ def test_a_check_is_drawn_relative_to_its_baseline():
     (axes,) = checks.draw_check([passed, failed], "", "").axes
     assert labels(axes) == ["b: m (breached)", "a: m (ok)"]
     assert lines(axes)[1:5] == [[[12.5, 0], [37.5, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
+
+
+@pytest.mark.parametrize(
+    ("metric", "neutral", "text", "bar"),
+    [
+        ("election_ms.hazard_ratio", 1.0, "<= 1.2", 20),
+        ("election_ms.hazard_ratio", 1.0, ">= -10%", -10),
+        ("election_ms.faster", 0.5, ">= 0.4", -20),
+    ],
+)
+def test_a_pairwise_limit_is_drawn_relative_to_the_neutral_value(metric, neutral, text, bar):
+    (threshold,) = read({metric: text}, None)[metric]
+    result = CheckResult("s", metric, threshold, "ok", neutral, neutral, ends=(-0.01, 0.01))
+    (axes,) = checks.draw_check([result], "", "").axes
+    assert lines(axes)[-1] == [[bar, 0]]
 
 
 def breach(threshold="<= +10%", scenario="s", **values):

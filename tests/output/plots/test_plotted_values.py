@@ -13,10 +13,13 @@ from raftfast.comparisons.prices import Price
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.drawn_runs import DrawnRuns
+from raftfast.output.plots.heat_map import Layout
+from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_caption import Caption
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.best_points import BestPoints, Group
+from raftfast.sweeps.specs.axes import Axis
 from tests.output.reports.compare.test_compare_cells import row
 from tests.output.reports.compare.test_compare_reports import points
 
@@ -176,3 +179,13 @@ def test_the_plot_of_a_query_draws_the_values_that_decided(tmp_path):
         assert best["failover_p99_ms"] not in points["failover_p99_ms"]
         axes = points.plot(metric="failover_p99_ms", where="latency=20", x="election.low")
     assert any(best["failover_p99_ms"] in list(line.get_ydata()) for line in axes.lines)
+
+
+@pytest.mark.parametrize(("rough", "marked"), [({0}, ["≈10"]), ({2, 4}, ["≈30", "≈40"])])
+def test_a_cell_of_a_sampled_map_is_rough_if_one_of_its_points_is(rough, marked):
+    axis = Axis(("a", "b"), ([1, 1, 2, 2, 2], [1, 2, 1, 2, 2]), None)
+    value = np.array([10.0, 20, 30, 40, 40])
+    column = PlottedColumn(value, value, value, np.arange(5), (), "x", False, None, rough=rough)
+    figure = draw_sampled([axis], column, Caption("", ""), Layout(x="a", y="b"))
+    texts = [text.get_text() for text in figure.axes[0].texts]
+    assert sorted(text for text in texts if "≈" in text) == marked

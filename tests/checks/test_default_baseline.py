@@ -145,3 +145,13 @@ def test_accepting_a_change_keeps_the_faults_that_name_the_scenarios(folder):
     folder.write(NAMED + SLOWER)
     done = folder.check(*faults, "--allow-changed")
     assert done.out.endswith(f"  raftfast check {' '.join(faults)} --save b.json\n")
+
+
+@pytest.mark.parametrize("option", ["allow_changed", "allow_missing"])
+@pytest.mark.parametrize("against", ["", 'against = "absent.json"'])
+def test_the_warning_about_an_unused_option_names_the_callers_line(tmp_path, option, against):
+    path = tmp_path / "raftfast.toml"
+    path.write_text(f'{against}\ntrials = 5\n[[scenario]]\nname = "a"\n', "utf-8")
+    with pytest.warns(raftfast.Notice, match=f"{option} has no effect") as caught:
+        raftfast.check(path, thresholds="mean <= 5s", **{option: True})
+    assert [warning.filename for warning in caught] == [__file__]

@@ -120,9 +120,10 @@ def _is_valid(name: str, written: str) -> bool:
         # The layer maps full keys to values. It stores a part of a distribution under the key of
         # the whole distribution.
         for layer_key, layer_value in layer.values.items():
-            if key.startswith(f"{layer_key}."):  # Only a single time is recognised for such a part.
+            # A list, as in latency.uniform=[1,2], is a whole distribution, and is parsed below.
+            if key.startswith(f"{layer_key}.") and not isinstance(value, list):
                 without_unit = in_numbers(key="", value=value, is_time=True)
-                return isinstance(without_unit, int | float)
+                return isinstance(without_unit, int | float)  # A part must be a single time.
             # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
             if layer_key in PART_KEYS or is_parameter(layer_key) or settings.is_setting(layer_key):
                 return isinstance(layer_value, int | float)

@@ -83,6 +83,13 @@ def test_one_hint_leads_to_a_command_that_works(guess, following, tmp_path, roug
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.parametrize("key", ["latency.uniform", "latency.lognormal"])
+def test_the_parameters_of_a_distribution_need_brackets(key):
+    error = raftfast("run", "-p", f"{key}=1,2").stderr
+    assert error.endswith(f"did you mean -p '{key}=[1,2]'?\n")
+    assert raftfast("run", "-n", "2", "-p", f"{key}=[1,2]").returncode == 0
+
+
 def test_the_hint_keeps_every_range():
     error = raftfast("sweep", "-L", "timeout=150-300,300-600").stderr
     assert error.endswith("did you mean -L election=150..300,300..600?\n")

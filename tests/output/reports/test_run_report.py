@@ -62,3 +62,12 @@ def test_the_ends_of_intervals_stay_in_their_order():
         ["t", "max", 90, None, None],
         ["r", "rate", 2, 1, 3],
     ]
+
+
+def test_the_table_omits_a_single_leader_change_only_if_it_is_the_measured_election():
+    stop = {"on": "duration", "duration_ms": 2000}
+    crash = {"do": "crash", "who": "leader", "at_ms": 1000}
+    result = raftfast.run({"scenario": {"event": [crash]}, "stop": stop}, trials=3)
+    assert_says(RunReport(result), "leader changes | 1.00 |")
+    result = raftfast.run({"scenario": {"kind": "leader-crash"}, "stop": stop}, trials=3)
+    assert_says(RunReport(result), "available |", ["leader changes |"])

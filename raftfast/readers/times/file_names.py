@@ -42,10 +42,12 @@ def name_after_files(files: Files) -> Files:
     if are_alike or is_single_file:
         full_names = _benchmark_names(list(nameless))
     else:
-        # Files beside a named folder need names only if they would otherwise be pooled by mistake.
+        # Files beside a named folder count as runs of one benchmark, as stored baselines expect,
+        # unless their names differ in more than numbers.
         unnamed = [path for path, times in nameless.items() if not times.method.full_name]
-        names = dict(zip(unnamed, _benchmark_names(unnamed), strict=True))
-        if len(set(names.values())) > 1:
+        stems = {_NUMBER.sub("", _parts(path)[-1]) for path in unnamed}
+        if len(stems) > 1:
+            names = dict(zip(unnamed, _benchmark_names(unnamed), strict=True))
             full_names = [times.method.full_name or names[path] for path, times in nameless.items()]
     is_one_benchmark = len(set(full_names)) == 1
 

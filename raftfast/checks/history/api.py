@@ -108,7 +108,7 @@ def history(
     notes += _caveats(versions, all_trends)
     if len(versions) < len(files):  # Reruns were merged, but the result has an entry per file.
         all_trends = [expand_to_files(trend, files) for trend in all_trends]
-        # Users' scripts read the trends of the unmerged files by name and metric, so add them.
+        # Users' scripts may look up the unmerged files' trends by name and metric, so add them.
         all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
     return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
 

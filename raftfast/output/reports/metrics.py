@@ -242,7 +242,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 def _clause(row: Comparison, main_time: str) -> _Clause:
     """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:  # These words replace "100 % less".
+    if row._shown_words == NEVER_OBSERVED:  # The metric has fallen to 0.
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")

@@ -72,7 +72,7 @@ def _csv_row(effect: Effect) -> list[Any]:
 
 
 def _ratio_cells(relative: Ratio | None) -> list[float | None]:
-    # `most` is the largest ratio in a single pair of points, if it clearly exceeds the average.
+    # `most` is the largest ratio among the pairs of points that clearly exceed the average.
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
@@ -101,7 +101,7 @@ def has_intervals(ranking: Importance) -> bool:
 
 
 def _measured(ranking: Importance) -> list[Effect]:
-    """Return the effects that can be told apart from those of other keys, the largest first."""
+    """Return the effects that could be estimated, the largest first."""
     return [effect for effect in ranking.effects if effect.difference is not None]
 
 

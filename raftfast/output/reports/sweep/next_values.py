@@ -81,7 +81,8 @@ class NextValues:
         if self.recommendation.is_default:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
-                # `gain` is the largest fraction by which the winner is slower than the neighbour.
+                # `gain` is the largest fraction by which the winner is slower than the neighbour,
+                # or inf if that is unknown.
                 if any(gap.gain > ADVISED_GAIN for gap in refinement.gaps):
                     return refinement
         return None
@@ -107,7 +108,7 @@ class NextValues:
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
-        # `unchecked` says why stability could not be checked, which a wider sweep would not change.
+        # `unchecked` is set if the stability check could not be made.
         if recommendation.unchecked:
             return []
         edges = open_edges(recommendation).items()  # Each key, with "smallest" or "largest".

@@ -24,7 +24,7 @@ from raftfast.statistics.metric import Metric
 from .number_cells import ChangeCells, Unit, relative_change, value_cell
 
 _OVERALL = "overall"
-_INTERVAL = "(95 %)"  # A longer label would leave no room for the subjects beside three metrics.
+_INTERVAL = "(95 %)"  # This is short, to leave room for the subjects beside three metrics.
 
 
 class _Column(NamedTuple):

@@ -120,11 +120,11 @@ def _is_valid(name: str, written: str) -> bool:
         # The layer maps full keys to values. It stores a part of a distribution under the key of
         # the whole distribution.
         for layer_key, layer_value in layer.values.items():
-            # A list, as in latency.uniform=[1,2], is a whole distribution, and is parsed below.
+            # A list, as in latency.uniform=[1,2], may be a whole distribution, so parse it below.
             if key.startswith(f"{layer_key}.") and not isinstance(value, list):
+                # A part of a distribution must be a single time.
                 without_unit = in_numbers(key="", value=value, is_time=True)
-                return isinstance(without_unit, int | float)  # A part must be a single time.
-            # Parts of ranges, parameters of formulas and a real system's settings must be numbers.
+                return isinstance(without_unit, int | float)
             if layer_key in PART_KEYS or is_parameter(layer_key) or settings.is_setting(layer_key):
                 return isinstance(layer_value, int | float)
             parse_key_value(layer_key, layer_value, layer, files={})  # This raises if invalid.

@@ -362,7 +362,7 @@ def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: i
 
 _SCENES_MAX = 8
 _FOLD_WIDTH, _FOLDS_WIDTH_MAX = 0.2, 0.45
-"""The mean width of a fold, and the maximum for all folds together, as fractions of the axis."""
+"""The mean width of a fold, and the limit for all folds, before the axis is scaled to `_END`."""
 _END = 0.97
 """The horizontal position of the last event. The room to its right shows the final state."""
 

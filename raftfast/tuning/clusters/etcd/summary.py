@@ -301,7 +301,7 @@ class EtcdSummary:
         last_leader = timeline.leader_at(math.inf) or _ANY_LEADER
         idle_s = logged.end_s - Spans(self.covered.get(last_leader, ())).end_s
         # Logs that end within COLLECTED_S of each other count as collected together. Without
-        # outages, the leader's log then ends early only because a healthy leader logs little.
+        # outages, assume that the leader's log ends early because a healthy leader logs little.
         if days and idle_s < COLLECTED_S and not all_outages:
             days += idle_s / DAY_S
         return days

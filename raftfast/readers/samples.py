@@ -153,7 +153,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
     names = column_names(column.heading, width)
-    # A table of bins or percentiles is an error, or only a warning if the user chose the column.
+    # A clear sign of bins or percentiles is an error, or a warning if the user chose the column.
     confirming_option = None if wanted.column else wanted.option("column")
     check_individual_times(table, names, rows, column.at, confirming_option)
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
@@ -203,8 +203,8 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     )
     is_unit_given = reader.unit_source in (wanted.option("unit"), BASELINE)
     method = replace(method, column=name or "", unit=reader.unit, is_unit_given=is_unit_given)
-    # The fields of the enclosing JSON records become columns only now, so that a count in a record
-    # is never read as a time or an outcome.
+    # The fields of the enclosing JSON records become columns only now, so that their counts are not
+    # read as times or outcomes of these rows.
     names += add_outer_cells(table, rows)
     return Samples(
         times_ms=values_ms,
@@ -414,13 +414,13 @@ def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None
             table.report_ambiguity(f"{problem}; {_REMEDY}", is_error=is_confirmed)
             return
 
-    # No tally disagrees, so count the lines that may each stand for a failure, clearest first.
+    # No tally reveals hidden failures, so count the clearest kind of line that may stand for one.
     messages = [text for text in texts if _NO_LEADER.search(text)]
     # `table.comments` holds only the comments above the table.
     later_comments = left_out["comment"][len(table.comments) :]
     below = [*later_comments, *left_out["note"], *left_out["row"]]
     mentions = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
-    # `strays` are the rows that were left out, although they are no summaries.
+    # `strays` are rows of text among the samples, and failed runs from other Markdown tables.
     lines = messages or table.strays or mentions
     if len(lines) > failures:
         problem = f"{show(lines[0], 40)} is not a time, and may stand for a failed election"

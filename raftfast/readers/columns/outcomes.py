@@ -10,7 +10,8 @@ The values that indicate a failure in a column are its *marks*. Without --failed
 - Under error, errors, err or exception: any message.
 - Under status, status_code, outcome, result, verdict or state: false, no, a word for failure, or an
   HTTP error.
-- Under exit_code, exit_status, exit, return_code, rc, errno or error_code: any code but 0.
+- Under exit_code, exit_status, exit, return_code or rc: any code but 0.
+- Under errno or error_code: any code but 0 and 200.
 - Under leader, new_leader, leader_id or winner: false, no, none, null, nil, nobody or -1.
 - Under any other single word: a word for failure, if all other rows have a word for success.
 

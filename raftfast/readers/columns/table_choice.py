@@ -2,7 +2,7 @@
 
 --column may name the table. Otherwise, each table with a suitable column is a candidate, and one
 must remain. Files often also have a short table of settings or summaries, whose numbers look like
-times. Most of this module keeps such a table from being read in place of the measurements.
+times. Much of this module keeps such a table from being read in place of the measurements.
 
 `wanted` holds the user's options, such as --column and --per. A column `is_named` if the user chose
 it, if the baseline was read from it, or if it has a documented heading, such as failover_ms. If

@@ -227,7 +227,8 @@ def _units_in(heading: str, *, is_title: bool = False) -> tuple[str, ...]:
             if _unit_factor(word) or word.lower() in _AMBIGUOUS_UNITS
         ]
         if place is not _IN_BRACKETS:
-            words = [word for word in words if word.lower() != "min"]  # This is a minimum.
+            # Outside brackets, "min" is taken for a minimum.
+            words = [word for word in words if word.lower() != "min"]
             if is_us_a_region:
                 words = [word for word in words if word != "US"]
         if words:

@@ -401,8 +401,6 @@ def _parse_table(
     comments = {at for at in text if file.lines[at].startswith("#")}
     table = split_table(_keep_lines(file, rows | comments), spaces=spaces)
     table.is_setup = all(_describes_setup(file, section) for section in sections)
-    # `table.sections` keeps all text by line, `table.titles` the text above the table, and
-    # `table.left_out` lists what was not read as rows.
     first_row = min(rows)
     for at in sorted(text - comments):
         sentence = clean_cell(file.lines[at])

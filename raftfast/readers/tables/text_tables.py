@@ -96,7 +96,7 @@ class TextTable:
         notes: Remarks that tell the user how the file was read.
         left_out: The labels of the unused parts by their kind, such as "row", also for the user.
         fields: The other fields of a JSON document, each as "key: value", and other summaries.
-        strays: The rows that were left out, although they are not summaries.
+        strays: Rows of text among the samples, and failed runs from other Markdown tables.
         ambiguities: The warnings to issue if the table is used.
         is_hidden: Whether the table is a hidden sheet.
         is_setup: Whether the table only lists the settings or the servers of a Markdown report.
@@ -207,10 +207,7 @@ def _differ_only_in_numbers(label: str, other: str) -> bool:
 
 
 def _lacks_units(cells: Sequence[str]) -> bool:
-    """Return whether a row has several cells, and nothing but dashes and brackets in them.
-
-    A failed run's row would have a run number.
-    """
+    """Return whether a row has several cells, and nothing but dashes and brackets in them."""
     return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 

@@ -1,7 +1,7 @@
 """Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier.
 
-A key is *sampled* if the sweep draws its values from a range. Such a key is grouped into bins, and
-a `Span` is the range of one bin. `bins.index` has each point's position in `bins.values`.
+A key is *sampled* if the sweep draws many values for it from a range. Such a key is grouped into
+bins, and a `Span` is the range of one bin. `bins.index` has each point's position in `bins.values`.
 
 `result[name]` is a column with an entry for each finished point. `result["point"]` holds the
 numbers of these points in ascending order.
@@ -374,7 +374,7 @@ def _extra_columns(
 ) -> list[str]:
     if requested is not None:
         names = requested
-    elif result.table.added:  # Only a sweep with leader stalls has such added columns.
+    elif result.table.added:  # These columns are the stall metrics.
         names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
     else:
         names = [*filtered, *_default_columns(result.main_time)]
@@ -472,7 +472,7 @@ def _add_safest_regions(
 def _add_best_regions(
     result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, by: str, largest: bool
 ) -> None:
-    """Give each group the bins with the best values of the column `by`, if that is numeric."""
+    """Give each group the bins with the best median of the column `by`, if that is numeric."""
     if (values := result.table.numbers(by)) is None:
         return
     values = np.where(result.is_leaderless(), np.nan, values)
@@ -529,7 +529,6 @@ def _groups(
         return [Group({}, points)], []
     if not result["point"].size:
         return [], []
-    # `meets` marks the places that pass the filters, and `columns` has the values of `per`.
     meets, (_point_numbers, *columns) = result.table.meet(key_filters, names=per)
     has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
     bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX

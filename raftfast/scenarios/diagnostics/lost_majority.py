@@ -38,7 +38,7 @@ def loses_majority(scenario: Simulated) -> bool:
         return True  # Such a fault is assumed to take down every server eventually.
 
     background = [fault for fault in repeated for _ in range(_usual_count(fault, scenario))]
-    # The situation can only get worse when a fault starts, so other moments need no check.
+    # The situation can get worse only when a fault starts, so other moments need no check.
     for now_ms in {0.0, *(span.start_ms for span in spans)}:
         timed = [span.fault for span in spans if span.start_ms <= now_ms < span.end_ms]
         active = timed + background
@@ -148,7 +148,7 @@ def _has_fixed_sides(event: Event) -> bool:
 
 
 def _splits_majority(event: Event, voters: set[int], votes_needed: int) -> bool:
-    """Return whether an event is a partition in which every side is too small to elect."""
+    """Return whether an event is a partition whose sides are all certainly too small to elect."""
     if event.do != "partition" or not isinstance(event.groups, tuple):
         return False
     # A role is assumed to stand for a voter. Learners and servers that are down add no vote.

@@ -185,7 +185,7 @@ class HashicorpLog:
         self.has_pre_vote = self.has_pre_vote or bool(_PRE_VOTE.search(block))
         lines = block.strip().splitlines()
         self._sample_first_time(lines[:_EDGE_LINES])
-        self._sample_first_time(lines[:-_EDGE_LINES:-1])  # These are the last lines, in reverse.
+        self._sample_first_time(lines[:-_EDGE_LINES:-1])
         for line in lines:
             if _MARKS.search(line) and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)

@@ -18,11 +18,12 @@ _TYPICAL_QUANTILE = 0.4
 probes open a new connection, which takes long with TLS even on a fast link. It is not much lower,
 because this end can have zeros too."""
 _SAME_LINK_FACTOR = 4.0
-"""Two ends of a link count as agreeing within this factor. A bucket spans a factor of two."""
+"""The probes that remain may be this many times as slow as the other end's probes. A bucket spans a
+factor of two."""
 
 
 def drop_unanswered_probes(pages: Sequence[Page]) -> None:
-    """Empty the lowest bucket of a link's probes if both ends agree that the link is slow.
+    """Empty the lowest bucket of a link's probes if the other end suggests that it holds zeros.
 
     A page is one member's /metrics. Its `round_trips` has a histogram for each peer.
     """

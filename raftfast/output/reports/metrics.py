@@ -47,7 +47,6 @@ _SMALL = 0.1
 """Below this percentage, two decimal places show fewer than two significant digits."""
 _PLACES_MAX = 8
 _REFERENCE = 0
-"""The index of the reference among the sides."""
 
 
 class _Clause(NamedTuple):
@@ -275,7 +274,6 @@ def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool =
 
 
 def _with_statistics(noun: str, metrics: Sequence[Metric], *, in_prose: bool) -> str:
-    """Return a noun with the statistics of its metrics, unless the noun already implies them."""
     first = metrics[0]
     if first.column == RATE or first.over_ms is not None or first.winner is not None:
         return noun
@@ -361,7 +359,6 @@ class MetricColumn:
         return cells
 
     def _shown_marks(self) -> list[str]:
-        """Return the marks to print. Only the first column keeps them if too many are marked."""
         marked = sum(mark != "" for mark in self.marks)
         half = math.ceil(len(self.marks) / 2)
         if not self._is_first_column and marked > half:

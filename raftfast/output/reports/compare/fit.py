@@ -81,7 +81,6 @@ def _headline(fit: Fit) -> Strong:
 
 
 def _ranking(fit: Fit) -> list[Item]:
-    """Return a table of the scenarios from the best fit to the worst, if there are several."""
     if len(fit.fits) == 1:
         return []
     medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, _CELL_WIDTH)
@@ -111,7 +110,7 @@ def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
 
 
 def _estimable(compared: MeasuredComparison) -> list[MeasuredQuantile]:
-    """Return the quantiles, without the p99 if a sample is too small for its interval."""
+    """Omit the p99 if a sample is too small for its interval."""
     fewest = min(compared.measured, compared.simulated)
     return [row for row in compared.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
 

@@ -38,7 +38,6 @@ class SideTables:
         return [table, *self._legend([table], [])]
 
     def overview(self) -> list[Item]:
-        """Return one table, with verdicts on the leading metrics and the values of the others."""
         distinct = self._distinct_metrics()
         if not distinct:
             return []

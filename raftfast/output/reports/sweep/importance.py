@@ -30,7 +30,6 @@ _UNSURE = "~"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
 _HEADINGS = ("average", "95 % interval", "best", "worst")
-"""The headings after the first column, which names the keys."""
 _TEXT_COLUMNS = (0, 3, 4)  # The key, and its best and worst value.
 
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
@@ -46,7 +45,6 @@ class ImportanceReport(Report):
     notes: Sequence[str] = ()
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
-        # `repeat` gives the command that reproduces the report.
         last = self.unfinished if medium.is_terminal else self.repeat(medium)
         return Document([*sections(self.ranking), self.notes, last])
 
@@ -128,7 +126,6 @@ def largest_effect(ranking: Importance) -> str:
 
 
 def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
-    """Return sentences on the negligible keys, the strongest interaction and the limitations."""
     measured = _measured(ranking)
     notes = []
     top = _clearest_effect(ranking)
@@ -155,8 +152,6 @@ def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
 
 
 def _limitations(ranking: Importance) -> list[str]:
-    """Return sentences on the effects, intervals and points that the analysis lacks."""
-    # An effect without a `difference` has a `problem`, which gives the reason.
     notes = [
         f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
     ]
@@ -272,7 +267,7 @@ def _marked_name(effect: Effect) -> str:
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """Name the keys of these values. There are several if they share one effect."""
+    """There are several keys if they share one effect."""
     return "+".join(map(short_name, values))
 
 

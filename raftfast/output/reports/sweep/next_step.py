@@ -39,7 +39,6 @@ class NextCommands:
     command: Sequence[str]
 
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
-        """Return a command that adds trials to an uncertain result, or else checks stability."""
         recommendation = self.recommendation
         # If a small fraction of the configurations tie, a narrower sweep may be the next step.
         if narrower := tied_sweep(recommendation, self.command):
@@ -71,7 +70,6 @@ class NextCommands:
 
     @property
     def check_needs_code(self) -> bool:
-        """Whether stability is unchecked because the code of a strategy was not loaded."""
         unchecked = self.recommendation.unchecked
         return bool(unchecked and unchecked.missing_code)
 
@@ -118,7 +116,6 @@ class NextCommands:
 
 
 def _strategy_argument(names: Sequence[str]) -> str:
-    """Return the Python expression that passes these strategies."""
     if not all(name.isidentifier() or CODE_FILE.fullmatch(name) for name in names):
         return "..."  # Only the user can name a lambda or an instance.
     expressions = [repr(name) if CODE_FILE.fullmatch(name) else name for name in names]

@@ -89,7 +89,6 @@ class NextValues:
 
     @cached_property
     def _gaps(self) -> list[Gap]:
-        """The ranges of untried values next to the best configurations."""
         if self.refinement:
             return self.refinement.gaps
         if self.rejected and self.rejected.gap:
@@ -108,10 +107,9 @@ class NextValues:
 
     def _values_beyond(self) -> list[str]:
         recommendation = self.recommendation
-        # `unchecked` is set if the stability check could not be made.
         if recommendation.unchecked:
             return []
-        edges = open_edges(recommendation).items()  # Each key, with "smallest" or "largest".
+        edges = open_edges(recommendation).items()
         values = [f"a {_DIRECTIONS[end]} {short_name(key)}" for key, end in edges]
         if not values:
             return []

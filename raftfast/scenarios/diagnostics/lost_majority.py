@@ -64,7 +64,7 @@ def _usual_count(fault: Event, scenario: Simulated) -> int:
 
 
 def _start_range_ms(event: Event) -> tuple[float, float]:
-    """Return the earliest and the latest start. A repeated event can start at any time."""
+    """A repeated event can start at any time."""
     return event.at_ms or (0.0, math.inf)
 
 

@@ -342,7 +342,6 @@ def best_points(
 
 
 def _whole_key(key: str) -> str:
-    """Return the key of the range to which a part belongs. Any other key stays as it is."""
     if key not in PART_KEYS:
         return key
     range_key, _ = PART_KEYS[key]
@@ -448,7 +447,6 @@ def _add_regions(
 def _meaningful_places(
     result: SweepColumns, places: Sequence[NDArray[np.intp]], columns: Sequence[str]
 ) -> list[NDArray[np.intp]]:
-    """Return each group's places, without the points to which one of the columns does not apply."""
     is_meaningless = np.any([inapplicable_mask(result, name) for name in columns], axis=0)
     return [group[~is_meaningless[group]] for group in places]
 
@@ -630,7 +628,6 @@ def _frontiers(
         candidates = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
         last_x = last_y = math.inf
         non_dominated = []
-        # As x rises, a point must improve on y, unless it ties with the last point in both.
         for x, y, point in sorted(candidates):
             if y < last_y or (x, y) == (last_x, last_y):
                 last_x, last_y = x, y

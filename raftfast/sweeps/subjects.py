@@ -68,7 +68,6 @@ def _stored_trials(store: Store, point: int) -> Histograms | None:
 
 
 def distinct_points(spec: Spec) -> list[int]:
-    """Return the first and the last point, and points that vary tables such as [network]."""
     # If the heartbeat interval is swept, include a point at which it is rounded to ticks, if any.
     points = {0, spec.size - 1, *first_rounded(spec)}
     for table in ("cluster", "scenario", "timeouts", "protocol", "network", "node", "stop"):
@@ -77,8 +76,7 @@ def distinct_points(spec: Spec) -> list[int]:
 
 
 def warn_of_points(spec: Spec) -> None:
-    """Warn of the problems that a sample of the points shows before any trial has run."""
-    for point in spec.strategy_points():  # These points cover the sweep's timeout strategies.
+    for point in spec.strategy_points():
         warn_if_unrepeatable(spec.scenario(point))
     random_points = random.Random(0).sample(range(spec.size), min(spec.size, _SAMPLE_SIZE))
     sample = {0, spec.size - 1, *random_points, *spec.strategy_points()[:_SAMPLE_SIZE]}

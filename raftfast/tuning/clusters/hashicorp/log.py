@@ -205,7 +205,7 @@ class HashicorpLog:
                 return
 
     def finish(self) -> None:
-        """Complete `events`, `times_s` and `hosts`. Call this after the last block."""
+        """Call this after the last block."""
         # Only now can the clock infer the year of the timestamps that lack it.
         unix_time_s = self._clock.settled
         events = [event._replace(at_s=unix_time_s(time)) for time, event in self._unsettled]
@@ -268,12 +268,11 @@ class HashicorpLog:
             self._add_error(step_down)
 
     def _add_error(self, step_down: Time) -> None:
-        """Add the latest error, if the server logged it at about the time it gave up its role."""
         line = self._error_line
         time = self._clock.read(line)
         level = _ERROR.search(line)
         if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
-            error = quote(line, level.end())  # The message after the log level.
+            error = quote(line, level.end())
             event = ServerEvent(
                 step_down.at_s, _error_kind(line), host=parse_host(line), error=error
             )

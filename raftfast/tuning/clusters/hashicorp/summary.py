@@ -143,7 +143,6 @@ def summarise(
 def _includes_leader(
     logs: Sequence[HashicorpLog], servers: Sequence[ServerHistory], size: int
 ) -> bool:
-    """Return whether a server's log shows it leading, or the logs are from all `size` servers."""
     if any(server.last_led_s > -math.inf for server in servers):
         return True
     hosts = {host for log in logs for host in log.hosts}

@@ -45,7 +45,6 @@ def drop_unanswered_probes(pages: Sequence[Page]) -> None:
 
 
 def _slow_round_trip_ms(probes: Cumulative) -> float | None:
-    """Return the median of one end's probes, if they show that the link is slow."""
     if _typical_ms(probes) < _SLOW_LINK_MS:
         return None
     return probes.median_ms()

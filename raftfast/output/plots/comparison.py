@@ -230,8 +230,7 @@ def draw_comparison(
     height_in = 1.6 + legend_height_in + max(3.2, len(metrics) * panel_height_in)
     figure = new_figure(title, f"{facts}; with 95 % intervals", height_in)
 
-    # The first row of the grid only anchors the legend. Below it, the curves are on the left, and
-    # a panel for each metric is on the right.
+    # The first row of the grid only anchors the legend.
     heights = [0.01] + [1] * max(1, len(metrics))
     grid = new_grid(figure, len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
     curves = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])

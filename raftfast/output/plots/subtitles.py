@@ -17,7 +17,6 @@ _PARAGRAPHS_MAX = 6
 
 @style()
 def with_subtitle(figure: Figure, paragraphs: Sequence[str]) -> Figure:
-    """Write paragraphs below a figure's title, unless the user has passed their own axes."""
     if has_given_axes():
         return figure
     shown = [

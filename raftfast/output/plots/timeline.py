@@ -125,7 +125,6 @@ def draw_timeline(transcript: Transcript) -> Figure:
     if has_given_axes():
         axes = legend_axes = new_panels(figure)
     else:
-        # An empty panel below the lanes holds the legend.
         axes, legend_axes = new_panels(figure, 2, height_ratios=(1, 0.001))
         legend_axes.axis("off")
     _set_up_lanes(axes, shown.servers)
@@ -142,7 +141,6 @@ def draw_timeline(transcript: Transcript) -> Figure:
 
 
 def _omissions(shown: Timeline, captions: Sequence[_PlacedCaption]) -> str:
-    """Return the end of the subtitle, which says what the plot leaves out."""
     text = "; only the longest election is shown" if shown.from_ms > 0 else ""
     written = {line for caption in captions for line in caption.lines}
     headings = [caption.heading for caption in shown.captions if caption.heading]
@@ -188,7 +186,6 @@ def _explain_events(axes: Axes, transcript: Transcript, scale: TimeAxis) -> None
     moments = moments[:_EXPLAINED_MAX]
     events = [event for event, _ in moments]
     x = [scale.position(event.at_ms) for event in events]
-    # An event that has no server is placed above the first lane.
     y = [-0.5 if event.server is None else event.server for event in events]
     texts = [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events]
     tables = []
@@ -202,7 +199,7 @@ def time_axis(shown: Timeline) -> TimeAxis:
     """Return an axis that shortens the waits between the votes and the changes of roles."""
     arrived = [message for message in shown.messages if message.fate != "lost"]
     messages = [message for message in arrived if message.kind != "heartbeat"]
-    if not messages:  # Only heartbeats arrived, so show the first few.
+    if not messages:
         messages = arrived[: 3 * shown.servers]
     instants = {at_ms for message in messages for at_ms in (message.from_ms, message.to_ms)}
     instants |= {stretch.from_ms for stretch in (*shown.roles, *shown.troubles)}
@@ -399,7 +396,6 @@ class TimeAxis:
         self._positions = self._compute_positions()
 
     def _compute_positions(self) -> NDArray[np.float64]:
-        """Return the horizontal position of each of the `times`."""
         gaps = np.diff(self.times)
         is_fold = np.isin(self.times[:-1], [begin for begin, _ in self.folds])
         # Compress the gaps, because some messages take a hundred times as long as others.
@@ -423,8 +419,6 @@ class TimeAxis:
 def _most_important(
     scenes: Sequence[NDArray[np.float64]], marks: NDArray[np.float64]
 ) -> list[NDArray[np.float64]]:
-    """Return up to `_SCENES_MAX` scenes, preferring marked ones, and then those near either end."""
-
     def rank(i: int) -> tuple[bool, int]:
         is_marked = np.isin(scenes[i], marks).any()
         from_an_end = min(i, len(scenes) - 1 - i)

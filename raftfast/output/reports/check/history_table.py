@@ -144,7 +144,6 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
 
 
 def _guard_column(guards: Sequence[Trend], shown: Sequence[int]) -> _Column:
-    """Count the guards that became worse in each version, and those that are worse overall."""
     by_version = [
         _guard_count(trend for trend in guards if _has_worse_step(trend, index)) for index in shown
     ]

@@ -60,7 +60,7 @@ def relative_change(metric: str, old: float, new: float, interval: Ends) -> Chan
 
 
 def absolute_change(change: float, interval: Ends, unit: Unit) -> ChangeCells:
-    """Format a change in a unit. If one end of the interval is None, it is shown as "?"."""
+    """If one end of the interval is None, it is shown as "?"."""
     if change == 0 and interval == (0, 0):
         return ChangeCells("none")
     change /= unit.size

@@ -134,7 +134,6 @@ class Outcomes:
                 self.table.notes.append(f"--failed-if overrules {name}={listed([min(overruled)])}")
 
     def _documented_columns(self) -> Iterator[tuple[str, list[str], set[str]]]:
-        """Yield the name, the cells and the marks of each column that the default criteria fit."""
         for name, cells in self._other_columns():
             marks = _documented_marks(name, set(cells))
             if marks and not self._is_setting(name, cells, marks):
@@ -277,7 +276,6 @@ class _Values:
 
 
 def _documented_marks(heading: str, values: set[str]) -> set[str]:
-    """Return the values that mark a failure, by the rules at the top of this module."""
     topic = _topic(heading)
     column = _Values(values)
     if _EXIT_CODE.fullmatch(topic):

@@ -144,7 +144,6 @@ def _is_remark(text: str) -> bool:
 
 
 def _excludes_row(label: str) -> bool:
-    """Return whether the label of an unnumbered row names a statistic or a warm-up."""
     first_word = label.partition(" ")[0]
     is_statistic = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(first_word)
     return bool(is_statistic or _WARM_UP.match(label))
@@ -193,11 +192,9 @@ class _Classifier:
         return next(i for i in reversed(range(len(cells))) if cells[i] == serials[-1])
 
     def is_among_samples(self, row: int) -> bool:
-        """Return whether a numbered row follows, somewhere below this row."""
         return self._last_numbered is not None and row < self._last_numbered
 
     def classify(self) -> _Classification:
-        """Find the summary rows. A row whose time is a word such as "timeout" is never one."""
         labelled = self._labelled_summaries()
         if self._last_numbered is None:
             found = _Classification(labelled | self._last_block(labelled), ambiguous=[])
@@ -224,7 +221,6 @@ class _Classifier:
         return {i for i in labelled if self._labels[i] not in sample_labels}
 
     def _classify_unnumbered(self, labelled: set[int], last_numbered: int) -> _Classification:
-        """Add to the `labelled` summaries those among the rows that lack a serial number."""
         unnumbered = {
             i for i, cell in enumerate(self._serials) if i > last_numbered or cell[:1].isalpha()
         }
@@ -254,7 +250,7 @@ class _Classifier:
 
     def _is_remark(self, row: int, follows_summary: bool) -> bool:
         """Return whether an unnumbered row without a time is a remark."""
-        if unit_words(self._texts[row]):  # It names a unit of time, as in "RTT (ms)".
+        if unit_words(self._texts[row]):
             return False  # This may be a second heading, which changes the unit.
         if follows_summary:
             return True
@@ -325,7 +321,6 @@ class _Classifier:
         return decimals
 
     def _equals_any(self, row: int, statistics: Iterable[float]) -> bool:
-        """Return whether a row's value could be one of the statistics after rounding."""
         number = self._numbers[row]
         if number is None:
             return False

@@ -57,8 +57,6 @@ _Times = list[list[float | None]]
 
 
 class _Square(NamedTuple):
-    """A table's top-left cell, the names of its places if it has any, and its rows of latencies."""
-
     corner: str
     names: list[str]
     rows: list[Row]

@@ -219,7 +219,7 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
 
 
 def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
-    """Return the rows of failed runs. `timed_runs` names the runs in the table of times."""
+    """`timed_runs` names the runs in the table of times."""
     if _FAILED_RUNS.fullmatch(section.title.lower()):
         is_labelled = True
     elif section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #"):
@@ -266,7 +266,6 @@ def _sections(lines: tuple[str, ...]) -> list[_Section]:
             level = len(title["signs"])
             sections.append(_next_section(sections[-1], clean_cell(title["text"]), level))
         elif is_header_row and sections[-1].rows:
-            # A further table below the same title shares the text of the first.
             sections.append(replace(sections[-1], rows=[]))
         section = sections[-1]
         if is_header_row:

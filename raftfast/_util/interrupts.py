@@ -43,7 +43,6 @@ class Background(threading.Thread, Generic[T]):
         self._running.release()
 
     def wait(self, timeout_s: float) -> bool:
-        """Return whether the work has ended, as soon as it has or the time is up."""
         if not self.has_ended:
             self._running.acquire(timeout=timeout_s)
         return self.has_ended

@@ -194,7 +194,6 @@ def _caveats(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterat
 
 
 def _span_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> Iterator[str]:
-    """Yield notes on the metrics that begin after the first version, or end before the last."""
     metrics_by_span: dict[tuple[str, int, int], list[str]] = defaultdict(list)
     for trend in all_trends:
         # `course` lists the versions in which the metric has a value or a lower bound, in order.
@@ -280,7 +279,6 @@ def _late_benchmark_notes(
 
 
 def _is_baseline(path: str) -> bool:
-    """Recognise a baseline by its keys, without parsing the file."""
     check_input(path)
     with open(path, "rb") as file:
         # Without its zero bytes, ASCII text in UTF-16 looks like UTF-8.

@@ -24,10 +24,7 @@ standard deviations."""
 
 
 class _Rounds(NamedTuple):
-    """The rounds of one benchmark on one side, split into the longest round and the others.
-
-    If there are too few rounds to single one out, `longest_ms` is None and `others` has all rounds.
-    """
+    """With too few rounds to single one out, `longest_ms` is None and `others` has all rounds."""
 
     longest_ms: float | None
     others: SampleMoments
@@ -38,7 +35,6 @@ class _Rounds(NamedTuple):
         return math.sqrt(self.others.variance) / (self.others.mean or 1.0)
 
     def outlier_ms(self, usual_spread: float) -> float | None:
-        """Return the longest round if it is an outlier, given the spread on a typical side."""
         if self.longest_ms is None:
             return None
         mean_ms = self.others.mean

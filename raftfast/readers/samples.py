@@ -236,6 +236,8 @@ def _collect_cells(
 ) -> list[tuple[Row, str]]:
     """Return each sample's row and cell, with the unit and the outcome from other columns."""
     texts = cells_with_units(table, names, rows, column)
+    # These times, keyed by row index, help to find the columns that mark failures. They are read
+    # without validation, because a failed row need not hold a valid time.
     times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
     outcomes = Outcomes(
         table=table,
@@ -272,8 +274,9 @@ def _is_missing(cell: str) -> bool:
 
 def _choose_unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
     """Return the unit of bare numbers, from the heading, the option, a title or the baseline."""
-    could_be_rate_or_seconds = may_be_time(column.name)  # as in no_writes_s
-    if could_be_rate_or_seconds:
+    if may_be_time(column.name):
+        # A heading such as no_writes_s may also mean a rate. The option, the baseline or a cell
+        # with a unit must confirm that it is a time.
         return seconds_if_confirmed(table, column, wanted)
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
@@ -387,7 +390,6 @@ def _insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -
 
 
 def _are_batches(block_sizes: Sequence[int]) -> bool:
-    """Return whether the blocks look like batches of a fixed size."""
     *sizes, last_size = block_sizes
     if len(set(sizes)) != 1:
         return False

@@ -69,7 +69,6 @@ class Choice(NamedTuple):
 
     @property
     def holds_lists(self) -> bool:
-        """Whether the cells of the column are JSON lists instead of single times."""
         return self.table.rows[0].cell(self.column.at) == LIST
 
 
@@ -94,7 +93,6 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
     if wanted.is_latency:  # The file supplies a scenario's latencies or pauses, not election times.
         return None
     file = tables[0].file
-    has_several_tables = len(tables) > 1
     candidates = []
     for table in joined_lists(file, tables[0].document):
         within = _wanted_within(table.name, wanted)
@@ -105,7 +103,7 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
             # In a file with one table, each record may be one election, and a list such as rpc_ms
             # only its details. A name must then suggest elections by its words, not just by its
             # unit.
-            is_likely = may_hold_elections(column.name, unit_suffices=has_several_tables)
+            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
             is_time = column.is_named or (is_likely and not wanted.column)
             choice = Choice(table, column)
             if is_time and not choice.holds_lists and _separating_keys(table):
@@ -115,7 +113,7 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
     if wanted.per is None:
         problem = "has a list of times in each record"
         remedy = f"use --per {_separating_keys(candidates[0].table)} to separate the lists"
-        if has_several_tables:
+        if len(tables) > 1:
             offered = [table.name for table in tables if not is_definite_rate(table.name)]
             remedy += f", or choose one with --column: {listed(offered)}"
         raise file.fail(f"{problem}; {remedy}")
@@ -189,7 +187,6 @@ def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
         for title, read_part in pooled.parts.items():
             if within := _wanted_within(title, wanted):
                 return _choose_among([replace(read_part(), name=title)], within)
-    # --column may also name one of several tables.
     is_selected = False
     if len(tables) > 1:
         for table in tables:
@@ -245,7 +242,6 @@ def _find_candidates(
     # Skip the Markdown tables that list only settings or servers, unless --column gives a heading.
     if not wanted.column or wanted.column.isdecimal():
         tables = [table for table in tables if not table.is_setup] or tables
-    # This skips each table that raises InputError, and raises if no table could be read.
     candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]
     if failed_tables:
         alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))
@@ -260,7 +256,6 @@ def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]
         return False
     if column.name not in ELECTIONS:  # These are the documented headings.
         return is_setting(table, column)
-    # A list with a documented name is doubted only if the times could be in a longer list.
     has_longer_list = any(len(other.rows) > 3 for other in timed)
     if not (_may_be_timeouts(table) and has_longer_list):
         return False

@@ -126,7 +126,6 @@ class TextTable:
 
     @property
     def width(self) -> int:
-        """The most common number of cells in a row."""
         [(width, _)] = Counter(len(row.cells) for row in self.rows).most_common(1)
         return width
 
@@ -173,14 +172,13 @@ class TextTable:
         rows = self.rows
         heading = rows[0]
         if len(rows) > 2 and heading.is_text and _lacks_units(rows[1].cells):
-            self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
+            self.left_out["row"].append(rows.pop(1).text)
         if len(rows) > 2 and heading.is_text and _holds_units(rows[1].cells):
             for i, cell in enumerate(rows.pop(1).cells[: len(heading.cells)]):
                 if is_unit(cell):
                     heading.cells[i] += f" ({cell.strip('()[]')})"
 
     def _leave_out_notes(self) -> None:
-        """Remove the last rows if each is only one cell of text."""
         rows = self.rows
         headings = set(rows[0].cells)
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
@@ -207,12 +205,11 @@ def _differ_only_in_numbers(label: str, other: str) -> bool:
 
 
 def _lacks_units(cells: Sequence[str]) -> bool:
-    """Return whether a row has several cells, and nothing but dashes and brackets in them."""
+    """Return whether a row has dashes in place of units. A failed run would show its number."""
     return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 
 def _holds_units(cells: Sequence[str]) -> bool:
-    """Return whether a row has units after its first cell, and otherwise only punctuation."""
     if not any(map(is_unit, cells[1:])) or is_unit(cells[0]):
         return False
     return all(is_unit(cell) or not any(map(str.isalnum, cell)) for cell in cells)
@@ -236,7 +233,6 @@ def _count_titles(rows: Sequence[Row]) -> int:
 
 
 def counts_up(cells: Sequence[str]) -> bool:
-    """Return whether the cells are two or more consecutive whole numbers."""
     if len(cells) < 2 or not (cells[0].isdecimal() and len(cells[0]) < 10):
         return False
     return all(cell == str(i) for i, cell in enumerate(cells, int(cells[0])))
@@ -357,7 +353,6 @@ def _split(file: TextFile, texts: list[str], separators: str, spaces: bool) -> _
                 best_separator = separator
                 best_lines = lines
 
-    # Try white space only if no separator fits, or if the commas may be decimal marks.
     may_have_words = re.search(r'[ \t"]', "".join(texts))
     if may_have_words and (
         not best_separator or (best_separator == "," and _has_decimal_commas(texts))

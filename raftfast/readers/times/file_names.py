@@ -42,8 +42,8 @@ def name_after_files(files: Files) -> Files:
     if are_alike or is_single_file:
         full_names = _benchmark_names(list(nameless))
     else:
-        # Files beside a named folder count as runs of one benchmark, as stored baselines expect,
-        # unless their names differ in more than numbers.
+        # A folder keeps its name. If files are given with it, and their file names differ only in
+        # numbers, they stay unnamed. They are then pooled as runs, as stored baselines expect.
         unnamed = [path for path, times in nameless.items() if not times.method.full_name]
         stems = {_NUMBER.sub("", _parts(path)[-1]) for path in unnamed}
         if len(stems) > 1:
@@ -53,7 +53,7 @@ def name_after_files(files: Files) -> Files:
 
     named = dict(files)
     for (path, times), full_name in zip(nameless.items(), full_names, strict=True):
-        # If the sides of a comparison share no name, the fallback "" treats this one as unnamed.
+        # If the sides of a comparison share no name, benchmarks are matched by `fallback_name`.
         method = replace(times.method, full_name=full_name, fallback_name="")
         name = "" if is_one_benchmark else full_name
         others = {key: other for key, other in files[path].items() if key}

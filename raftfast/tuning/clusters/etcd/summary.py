@@ -183,8 +183,8 @@ class EtcdSummary:
     def _invent_writers(self) -> None:
         """Make up member ids for the logs, if no current member is known.
 
-        Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
-        different members.
+        Each host counts as one member. If the hosts are unknown, members are named by their files'
+        base names, so logs that overlap in time count as different members if those names differ.
         """
         ends_s: dict[str, float] = {}
         for log in self.logs:
@@ -203,11 +203,12 @@ class EtcdSummary:
                 for member in log.own_ids or (_ANY_LEADER if log.is_from_leader else _ANY_MEMBER,):
                     times[member].append(log.span)
         for page in self.pages:
-            last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
+            member = page.member or _ANY_LEADER
+            last_s = max((end_s for _, end_s in times.get(member, ())), default=0.0)
             # A healthy member logs little, so extend its log to the time at which its metrics were
             # read.
             if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
-                times[page.member or ""].append((last_s, page.taken_s or 0.0))
+                times[member].append((last_s, page.taken_s or 0.0))
         return {member: Spans(spans).spans for member, spans in times.items()}
 
     def data(self) -> ClusterData:
@@ -326,6 +327,7 @@ class EtcdSummary:
             days=max(history.days, data.days or 0.0),
             leader_days=history.days,
             stalls_from="metrics",
+            # This is the fraction of the covered time that follows any change of the timeout.
             share_at_timeout=history.share_since,
             timeout_changed=history.changed_s is not None,
             unmeasured_stalls=history.unmeasured,
@@ -426,9 +428,11 @@ class EtcdSummary:
         downs = (
             Downtime(*span, member) for member in series for span in down_periods(series[member])
         )
-        size = self._assumed_size
+        # Treat every member as `observed`, so that a shutdown needs a majority to be down.
         stopped = list(
-            overlapping_downtimes(downs, observed=size, size=size, timeout_ms=timeout_ms)
+            overlapping_downtimes(
+                downs, observed=self._assumed_size, size=self._assumed_size, timeout_ms=timeout_ms
+            )
         )
         leaderless = outages_in_history(pages, self._known_size, timeout_ms)
         return [*leaderless, *as_outages(stopped, timeout_ms)], stopped
@@ -436,6 +440,7 @@ class EtcdSummary:
     def _signs(self) -> Iterator[Sign]:
         """Yield the signs of an outage that are not part of the term history."""
         for log in self.logs:
+            # `campaigns_s` has each campaign's time, whereas `campaigns` has its term.
             yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
             if len(log.own_ids) != 1 or not log.span:
                 continue
@@ -582,6 +587,7 @@ class EtcdSummary:
         bare_members = (
             Member(id_, names.get(id_), _days(self.covered.get(id_, []))) for id_ in self.ids
         )
+        # A hint, such as a host or a file name, labels a member that has no name.
         members = [add_hint_and_syncs(member, self.logs, self.pages) for member in bare_members]
         return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
 
@@ -592,8 +598,8 @@ class EtcdSummary:
                 leaders += log.own_ids
         events = (event for log in self.logs for event in log.raft)
         campaigns = (campaign for log in self.logs for campaign in log.campaigns)
-        leader_if_no_term_is_logged = leaders[0] if leaders else None
-        return TermHistory(events, campaigns, leader_if_no_term_is_logged)
+        # The leader is used only if the logs show no term.
+        return TermHistory(events, campaigns, leader=leaders[0] if leaders else None)
 
     def _pauses(self) -> Iterator[Pause]:
         """Yield all pauses. A pause without a member is attributed to the writer of its file."""
@@ -660,7 +666,6 @@ def _mentioned_members(logs: Iterable[EtcdLog], pages: Iterable[Page]) -> set[st
 
 
 def _name_page_owners(pages: Iterable[Page], members: set[str]) -> None:
-    """Assign each page without a member to the only member that is not among its peers, if any."""
     for page in pages:
         if not page.member and len(rest := members - page.ids) == 1:
             (page.member,) = rest

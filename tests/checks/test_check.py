@@ -67,6 +67,7 @@ def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_
     assert re.fullmatch("election_ms.mean, .* in lan", breached(done.stderr))
 
 
+@pytest.mark.slow
 def test_a_metric_without_a_threshold_is_reported_if_it_changes(here: Folder) -> None:
     here.save()
     here.write(LAN + 'node.process_ms = 9\nthresholds = { "messages.mean" = "<= +900%" }\n')
@@ -288,6 +289,7 @@ def test_files_are_compared_by_their_contents(here: Folder) -> None:
     assert "network.latency_ms.samples: a file with contents" in done.err
 
 
+@pytest.mark.slow
 def test_names_and_the_order_of_scenarios_do_not_matter(here: Folder) -> None:
     here.write('name = "other"\npreset = "paper"\n', "paper.toml")
     wan = '[[scenario]]\nname = "wan"\nnetwork.loss = 0.1\n'

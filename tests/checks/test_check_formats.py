@@ -73,6 +73,7 @@ def test_csv_has_a_row_per_result(here: Folder) -> None:
     assert rows[0]["digest"] != rows[0]["reference_digest"]
 
 
+@pytest.mark.slow
 def test_without_thresholds_none_is_reported_to_hold(here: Folder) -> None:
     here.save(LAN + "[thresholds]\n'*' = 'off'\n")
     done = here.check("--against", "b.json")
@@ -89,6 +90,7 @@ def test_a_metric_that_breaches_two_thresholds_is_named_once(here: Folder) -> No
     assert (done.code, breached(done.err)) == (3, "election_ms.p99 in lan")
 
 
+@pytest.mark.slow
 def test_the_title_has_the_trials_of_all_scenarios(here: Folder) -> None:
     here.write(LAN + GATE)
     assert ", 2,000 trials (" in here.check("--verbose").out.partition("\n")[0]
@@ -96,6 +98,7 @@ def test_the_title_has_the_trials_of_all_scenarios(here: Folder) -> None:
     assert ", 4,000 trials in total (" in here.check("--verbose").out.partition("\n")[0]
 
 
+@pytest.mark.slow
 def test_markdown_has_one_table(here: Folder) -> None:
     _slower(here, NAMED + GATE)
     done = here.check(*SLOWER, "--format", "md")

@@ -294,7 +294,7 @@ def draw_contested_keys(rng, seed):
     return {**keys, "latency": pick(rng, 20, "30..90ms"), "stop.on": rule, "seed": seed + 1}
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @each_seed
 def test_the_bounds_of_a_rate_contain_the_rate_without_a_limit(rng, seed):
     keys = draw_contested_keys(rng, seed)

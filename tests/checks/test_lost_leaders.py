@@ -126,6 +126,7 @@ def test_a_few_censored_trials_fail_a_check_only_if_no_leader_lasts(keys, code):
     assert verdict.exit_code == code
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scenario", "bad", "good", "problem"),
     [

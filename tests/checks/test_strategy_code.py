@@ -120,7 +120,7 @@ def test_both_commands_of_the_workflow_take_the_strategy_from_one_variable():
 
 
 @pytest.mark.posix("sh")
-@pytest.mark.parametrize("path", ["mine.py", "my code.py"])
+@pytest.mark.parametrize("path", [pytest.param("mine.py", marks=pytest.mark.slow), "my code.py"])
 @pytest.mark.follows("check --save")
 @pytest.mark.usefixtures("rough_rates", "short_runs")
 def test_the_workflow_loads_the_code_that_the_check_file_names(path, capsys):

@@ -225,6 +225,7 @@ def test_an_open_ended_interval_is_judged_by_its_known_end(
     assert threshold_status(evidence, interval_factor(1)) == status
 
 
+@pytest.mark.slow
 @given(st.floats(1.03, 1.4), st.floats(0.1, 10), st.integers(10, 10**6))
 def test_the_suggested_number_of_trials_settles_an_undecided_threshold(
     share: float, half: float, trials: int

@@ -35,7 +35,8 @@ WRITERS = {
 
 @pytest.mark.parametrize("keys", KEYS, ids=["one way", "round trips", "distributions"])
 @pytest.mark.parametrize(
-    "writer", [x if "init" in x else pytest.param(x, marks=pytest.mark.slow) for x in WRITERS]
+    "writer",
+    [x if x in ("init", "init -p") else pytest.param(x, marks=pytest.mark.slow) for x in WRITERS],
 )
 def test_a_saved_scenario_moves_with_its_folder(tmp_path, rough_rates, writer, keys):
     folder = tmp_path / "before"

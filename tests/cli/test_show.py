@@ -73,6 +73,7 @@ def test_rounding_keeps_the_ends_of_an_interval_distinct(low: float, width: floa
     assert high == low or high - low < 1e-5 or first != last
 
 
+@pytest.mark.slow
 @given(st.lists(st.none() | st.just(0.0) | st.floats(1e-6, 1e9), min_size=1), st.integers(0, 6))
 def test_formatted_numbers_are_short_and_accurate(values: list[float | None], places: int) -> None:
     texts = wording.numbers(values, places, 8)

@@ -72,6 +72,7 @@ def test_the_compared_metrics_depend_on_the_stop_rule():
     assert "rate.availability" not in by_metric(trials(LASTING), trials())
 
 
+@pytest.mark.slow
 def test_compared_availability_equals_the_summary():
     rows = by_metric(trials(LASTING), trials(LASTING, seed=2))
     for seed, value in (

@@ -68,6 +68,7 @@ def test_a_check_still_refuses_a_changed_file(version, p99_ms):
         check(against="b.json")
 
 
+@pytest.mark.slow
 def test_a_sweep_continues_with_the_earlier_reading(monkeypatch):
     begin_sweep("0.15.0", monkeypatch)
     with pytest.warns(raftfast.Notice, match="began without fio's longest sync"):
@@ -85,11 +86,14 @@ def test_a_sweep_still_refuses_a_changed_file(version, p99_ms, monkeypatch):
         sweep(40)
 
 
-@pytest.mark.parametrize("syncs", [5000, 50_000])
+@pytest.mark.parametrize("syncs", [5000, pytest.param(50_000, marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     "keys",
     [
-        {"persist_ms": {"mixture": [[0.5, 1], [0.5, DISK["persist_ms"]]]}},
+        pytest.param(
+            {"persist_ms": {"mixture": [[0.5, 1], [0.5, DISK["persist_ms"]]]}},
+            marks=pytest.mark.slow,
+        ),
         {"event": [{"do": "pause", "who": 1, "at_ms": 1, "for_ms": DISK["persist_ms"]}]},
     ],
 )
@@ -116,7 +120,13 @@ def test_a_check_does_not_read_other_samples_again(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "files", ["all.db a.db b.db", "all.db b.db a.db", "a.db b.db", "b.db a.db"]
+    "files",
+    [
+        pytest.param("all.db a.db b.db", marks=pytest.mark.slow),
+        "all.db b.db a.db",
+        pytest.param("a.db b.db", marks=pytest.mark.slow),
+        "b.db a.db",
+    ],
 )
 @pytest.mark.parametrize(
     ("version", "nodes", "is_named"),
@@ -146,7 +156,14 @@ MISREAD = {
 }
 
 
-@pytest.mark.parametrize("row", corrections_of(Reader), ids=lambda row: row.notice)
+@pytest.mark.parametrize(
+    "row",
+    [
+        pytest.param(x, marks=pytest.mark.slow) if "fio" in x.notice else x
+        for x in corrections_of(Reader)
+    ],
+    ids=lambda row: row.notice,
+)
 def test_an_unchanged_file_is_never_blamed_for_a_correction(row, monkeypatch):
     version, text, keys = MISREAD[row.notice]
     Path("fio.txt").write_text(text)

@@ -177,15 +177,16 @@ def test_dead_followers_are_no_stall(tmp_path, peers):
 @pytest.mark.parametrize(
     ("form", "failure", "peer", "ending"),
     [
-        (
+        pytest.param(
             NOMAD,
             "failed to heartbeat to: peer={}",
             "b:1",
             'pipelining replication: "{Voter b b:1}"',
+            marks=pytest.mark.slow,
         ),
         (VAULT, "failed to heartbeat to: peer={}", "b:1", "removed peer, stopping replication"),
         (ETCD, PROBE, "b2", "peer b2 became active"),
-        (ETCD, PROBE, "b2", "removed member b2"),
+        pytest.param(ETCD, PROBE, "b2", "removed member b2", marks=pytest.mark.slow),
     ],
 )
 def test_only_a_long_failure_until_the_end_is_reported(tmp_path, form, failure, peer, ending):
@@ -218,7 +219,7 @@ def test_only_the_link_from_the_leader_to_a_voter_counts(tmp_path, leader, peer,
     assert bool(unreachable(write(tmp_path, ETCD, lines))) == is_reported
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("other_s", "days"), [(0.0001, 0), (-START_S, 0), (7000 * DAY_S, 7000)])
 def test_extreme_times_get_a_report(tmp_path, other_s, days):
     advice = raftfast.tune(write(tmp_path, NOMAD, [*step_down("340h"), (other_s, "snapshot")]))

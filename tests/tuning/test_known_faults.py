@@ -164,7 +164,7 @@ def test_rebooting_followers_are_not_blamed_on_the_leader(tmp_path):
     assert "crash" not in text and "Keep 1000 ms" in text
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("has_standard_output", [True, False])
 def test_only_the_crash_of_a_new_vault_is_an_unplanned_change(tmp_path, has_standard_output):
     files = logs(tmp_path, "vault-seals-5")

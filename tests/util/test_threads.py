@@ -284,6 +284,7 @@ def test_judging_the_copy_of_an_instance_leaves_the_instance_unchanged(monkeypat
     assert strategy.calls == 0
 
 
+@pytest.mark.slow
 def test_a_run_in_a_thread_never_replaces_stdout(monkeypatch):
     stdout = io.StringIO()
     monkeypatch.setattr(sys, "stdout", stdout)

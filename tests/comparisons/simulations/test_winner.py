@@ -11,6 +11,7 @@ import raftfast
 from raftfast.output.pages.notebook import report
 
 
+@pytest.mark.slow
 def test_a_noisy_reference_does_not_hide_the_winner():
     ranges = {"noisy": [150, 9000], "best": [150, 300], "second": [160, 310]}
     runs = {x: raftfast.run({"timeouts": {"election_ms": ms}}, 200) for x, ms in ranges.items()}

@@ -235,6 +235,7 @@ def test_few_trials_show_neither_sameness_nor_a_winner(seed):
         assert not re.search(r"(?<!or) etcd-3.5 has the shortest", text)
 
 
+@pytest.mark.slow
 def test_an_open_interval_makes_no_point_as_good_as_the_best():
     with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
         assert "~" not in str(points) and "too few trials for a confidence" in str(points)

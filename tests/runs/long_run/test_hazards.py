@@ -26,7 +26,7 @@ SHORT_TIMEOUTS = [
     {"election": (150, 300)},
     {"timeouts.scale": 0.03},
     {"strategy": "150 + 150 * u"},
-    {"strategy": Short},
+    pytest.param({"strategy": Short}, marks=pytest.mark.slow),
     {"timeouts.server": [{"id": 1, "election_ms": [150, 300]}]},
     {"detector": "ewma", "election": (5000, 5100)},
 ]

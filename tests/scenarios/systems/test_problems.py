@@ -213,7 +213,9 @@ def test_tune_and_rank_state_problems(rough_rates, tmp_path):
     assert ranked.count("etcd-3.5 refuses election-timeout") == 1
 
 
-@pytest.mark.parametrize("call", [raftfast.run, raftfast.sweep])
+@pytest.mark.parametrize(
+    "call", [raftfast.run, pytest.param(raftfast.sweep, marks=pytest.mark.slow)]
+)
 def test_the_warning_comes_before_the_trials(monkeypatch, call):
     # With such short timeouts, each sampled cluster calls the strategy thousands of times.
     monkeypatch.setattr("raftfast.runs.timeout_samples._TRIALS", 4)

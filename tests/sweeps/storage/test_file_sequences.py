@@ -150,6 +150,7 @@ def test_returned_trials_are_in_the_file_and_in_its_copies(seed):
     notebook.select()
 
 
+@pytest.mark.slow
 def test_results_that_were_read_during_a_sweep_leave_no_log():
     with start() as earlier:
         rows = earlier.rows()
@@ -170,6 +171,7 @@ def test_a_comparison_leaves_the_locks_of_a_running_sweep_alone():
     start(trials=40, progress=compare_and_select).close()
 
 
+@pytest.mark.slow
 def test_an_idle_program_does_not_keep_results_out_of_the_file():
     with closing(sqlite3.connect("a.db")) as other:
         start(progress=lambda _: other.execute("SELECT point FROM result").fetchall()).close()

@@ -31,6 +31,7 @@ def small(monkeypatch):
     return begin
 
 
+@pytest.mark.slow
 def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.storage.lock._TIMEOUT_S", 0)
     path = tmp_path / "new.db"

@@ -211,6 +211,7 @@ def test_a_reason_that_does_not_fit_into_one_line_stays_in_its_row(folder, monke
     assert "heartbeat_ms = 500 is rejected, because it cannot keep a leader." in details
 
 
+@pytest.mark.slow
 def test_if_nothing_is_stable_the_closest_configuration_is_named(folder):
     text = words(printed(folder, "sweep paper -L heartbeat=149,75,100 -p loss=1% -n 100"))
     assert "No configuration qualifies. The closest is heartbeat_ms = 75, but it causes" in text

@@ -134,6 +134,7 @@ def test_a_failed_assertion_in_a_long_run_names_the_trial(monkeypatch):
         Player(Scenario.from_dict(SLOW_DISKS)).play(1, 3, episodes(constants.FAULT_CRASH, [0]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("capacity", ["queue", "terms"])
 def test_no_assertion_fails_in_a_trial_that_exceeds_a_capacity(capacity):
     scenario = Scenario.of("paper", **BACKOFF | {"duration": 30_000, "persist_ms": 5})

@@ -186,12 +186,29 @@ class Row(NamedTuple):
         return unit.copy_sign(Decimal(self.fails) - Decimal(self.passes))
 
 
+SIMULATED = {
+    "timeouts",
+    "many_trials",
+    "loss",
+    "censored",
+    "site_loss",
+    "longer_trial",
+    "false_alarms",
+}
+
+
+def is_slow(row):
+    """Return whether a row needs many simulated trials for both its baseline and its checks."""
+    return row.source in SIMULATED and "alone" not in row.mode
+
+
 def rows(*, is_strict):
     lines = [line for line in TABLE.splitlines() if line and not line.startswith("#")]
     every = [Row(*map(str.strip, line.split("|"))) for line in lines]
     chosen = [row for row in every if ("strict" in row.mode) == is_strict]
     names = [f"{row.source} {row.mode} {row.thresholds}" for row in chosen]
-    return pytest.mark.parametrize("row", chosen, ids=names)
+    cases = [pytest.param(row, marks=pytest.mark.slow if is_slow(row) else ()) for row in chosen]
+    return pytest.mark.parametrize("row", cases, ids=names)
 
 
 class Gate:

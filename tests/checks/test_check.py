@@ -132,6 +132,7 @@ def test_the_wildcard_threshold_skips_a_metric_that_is_off(here: Folder) -> None
         assert " campaigns.mean" in rows(done.out, "BREACHED")
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> None:
     steady = LAN + 'scenario.kind = "steady"\nstop.duration_ms = 1000\n[scenario.thresholds]\n'
     here.write(
@@ -152,6 +153,7 @@ def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> Non
     assert "unavailable_ms.p99" in rows(here.check("-n", 368).out, "OK")
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder) -> None:
     both = '[scenario.thresholds]\n"election_ms.mean" = "<= +5%"\n"election_ms.p99" = "<= +5%"\n'
     both = f"stop.limit_ms = 2000\n{both}"
@@ -232,6 +234,7 @@ def test_saving_says_so_and_warns_only_of_what_will_stay_unchecked(here: Folder)
         ("election_ms=[1000,2000.0001]", "[1000, 2000] -> [1000, 2000.0001]"),
     ],
 )
+@pytest.mark.usefixtures("untimed_checks")
 def test_a_change_is_named_as_the_user_gave_it(here: Folder, key: str, named: str) -> None:
     here.check("etcd", "-n", 20, "--save", "b.json")
     done = here.check("etcd", "-n", 20, "-p", key, "--against", "b.json", "--allow-changed")
@@ -264,6 +267,7 @@ def test_an_incomparable_baseline_is_exit_code_4_with_advice(here: Folder, case:
     assert not (here.path / "j.xml").exists()
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_a_baseline_of_another_version_is_compared(here: Folder) -> None:
     here.save()
     document = json.loads((here.path / "b.json").read_text(encoding="utf-8"))
@@ -276,6 +280,7 @@ def test_a_baseline_of_another_version_is_compared(here: Folder) -> None:
     assert "Changed: raftfast 0.0.9 -> " in here.check("--against", "b.json").out
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_files_are_compared_by_their_contents(here: Folder) -> None:
     here.write("1.5\n2.5\n4\n", "one.csv")
     here.write("1.5\n2.5\n4\n", "two.csv")
@@ -367,6 +372,7 @@ def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
     assert (tmp_path / "b.json").read_text("utf-8") == "as it was"
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_scenarios_missing_in_the_file_are_reported(here: Folder) -> None:
     here.save(LAN + '[[scenario]]\nname = "wan"\n')
     here.write(LAN)

@@ -84,6 +84,7 @@ def test_without_thresholds_none_is_reported_to_hold(here: Folder) -> None:
     assert "\nPASSED: there are no thresholds. The scenario changed.\n" in done.out
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_a_metric_that_breaches_two_thresholds_is_named_once(here: Folder) -> None:
     here.write(LAN + "[scenario.thresholds]\n'election_ms.p99' = ['<= 3', '<= 4']\n")
     done = here.check()
@@ -150,6 +151,7 @@ def test_each_json_entry_has_its_worst_status_and_that_threshold(here: Folder) -
 @pytest.mark.parametrize(
     ("digest", "verdict"), [("equal", ("breached", "digest equal")), ("off", ("ok", "<= +90%"))]
 )
+@pytest.mark.usefixtures("untimed_checks")
 def test_a_breach_without_a_json_entry_marks_the_first_entry(here: Folder, digest, verdict) -> None:
     _slower(here, f'{LAN}[scenario.thresholds]\nmean = "<= +90%"\ndigest = "{digest}"\n')
     first, *others = _json_verdicts(here.check(*SLOWER, "--format", "json").out).values()
@@ -310,6 +312,7 @@ def test_a_change_within_the_thresholds_is_a_warning_to_update_the_baseline(here
     ]
 
 
+@pytest.mark.usefixtures("untimed_checks")
 def test_a_breach_is_reported_even_if_the_summary_cannot_be_written(
     here: Folder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -327,6 +330,7 @@ def test_a_breach_is_reported_even_if_the_summary_cannot_be_written(
 
 
 @pytest.mark.parametrize("form", ["json", "csv"])
+@pytest.mark.usefixtures("untimed_checks")
 def test_annotations_go_to_stderr_with_machine_readable_formats(here: Folder, form: str) -> None:
     here.write(LAN + GATE)
     done = here.check("--format", form, "--github")

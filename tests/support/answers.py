@@ -34,6 +34,8 @@ _SENTENCES = {"words", "problem", "extra"}
 _LABELS = ("benchmark", "scenario", "name", "metric", "threshold", "index", "point")
 """The fields that identify an item of a list. They appear in the paths of its values."""
 _NUMBER = re.compile(r"(?<![\w.])[-+]?\d[\d,]*(?:\.\d+)?(?:e[-+]?\d+)?")
+_SWEPT = {}
+"""The results file that each sweep has written in this process."""
 
 
 def cases(command):
@@ -80,14 +82,26 @@ def output_values(commands):
     """Run the commands, and return the exit code and the values of the last command."""
     *preparations, last = (answer_inputs.prepared(shlex.split(line)[1:]) for line in commands)
     for arguments in preparations:
-        done = raftfast(*arguments, cwd=Path.cwd())
-        assert done.returncode in (0, 3), done.stderr
+        _prepare(*arguments)
     done = raftfast(*last, "--format=json", cwd=Path.cwd())
     assert done.stdout, done.stderr
     output = json.loads(done.stdout)
     if last[0] == "check":
         output = _with_csv_verdicts(output, raftfast(*last, "--format=csv", cwd=Path.cwd()).stdout)
     return {"exit code": done.returncode, **dict(_values(output, ""))}
+
+
+def _prepare(*arguments):
+    """Run a command before the last one. Cases that begin with the same sweep share its file."""
+    results = Path("s.db")
+    is_new_sweep = arguments[0] == "sweep" and results.name in arguments and not results.exists()
+    if is_new_sweep and arguments in _SWEPT:
+        results.write_bytes(_SWEPT[arguments])
+        return
+    done = raftfast(*arguments, cwd=Path.cwd())
+    assert done.returncode in (0, 3), done.stderr
+    if is_new_sweep:
+        _SWEPT[arguments] = results.read_bytes()
 
 
 def _with_csv_verdicts(charted, csv_text):

@@ -78,6 +78,7 @@ def test_a_sweep_continues_with_the_earlier_reading(monkeypatch):
     assert resumed != sweep(5000, "current.db")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("version", "p99_ms"), CHANGED)
 def test_a_sweep_still_refuses_a_changed_file(version, p99_ms, monkeypatch):
     begin_sweep(version, monkeypatch)

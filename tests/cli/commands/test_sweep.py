@@ -39,7 +39,7 @@ def digests(text: str) -> list[str]:
     return [row["digest"] for row in csv.DictReader(text.splitlines())]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("varied", "options"),
     [

@@ -203,6 +203,7 @@ def test_unfinished_points_are_named():
         assert table.count("a point is not finished") == 3
 
 
+@pytest.mark.slow
 def test_a_condition_without_an_election_is_left_out():
     tables = {"sweep": {TIMEOUT: RANGES[1:3], "under": ["leader-crash", "rejoin"]}}
     with swept(tables) as result, pytest.warns(raftfast.Notice, match="always 0"):

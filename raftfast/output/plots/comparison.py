@@ -280,7 +280,7 @@ def _draw_distributions(axes: Axes, compared: Compared, names: Sequence[str]) ->
 def _draw_panel(
     axes: Axes, metric: str, rows: Sequence[Comparison | None], names: Sequence[str]
 ) -> None:
-    """Draw the differences in their curves' styles. A single clear difference gets its verdict."""
+    """Draw the differences in their curves' styles."""
     draw_differences(axes, metric, rows, names, styles=range(1, len(names) + 1), margin=0.08)
     axes.set_yticks([])
     axes.spines.left.set_visible(False)

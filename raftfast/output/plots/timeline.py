@@ -412,7 +412,6 @@ class TimeAxis:
         return float(np.interp(at_ms, self.times, self._positions, right=1.0))
 
     def shows(self, at_ms: float) -> bool:
-        """Return whether a time is on the axis, outside the folds."""
         return any(begin <= at_ms <= end for begin, end in self.scenes)
 
 

@@ -241,7 +241,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 def _clause(row: Comparison, main_time: str) -> _Clause:
     """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:  # The metric has fallen to 0.
+    if row._shown_words == NEVER_OBSERVED:
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")
@@ -512,7 +512,6 @@ def _may_be_best(
         # With few trials beyond a percentile, even a large gap can be undecided. The tie then says
         # nothing about the order of the sides, so none is ruled out.
         return [True] * len(costs)
-    # A side also ties if it costs as much as a tied side, or no more than one in `tied_by_table`.
     tied_costs = set(compress(costs, ties))
     highest_cost = max((costs[side] for side in tied_by_table), default=-math.inf)
     return [cost in tied_costs or cost <= highest_cost for cost in costs]

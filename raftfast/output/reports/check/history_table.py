@@ -127,12 +127,11 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
         return ChangeCells()
     if not trend.is_comparable:
         return ChangeCells("the faults differ")
-    # Show a change with a lower bound only if that bound is the last value, and exceeds the first.
     if first in trend.bounds or (last in trend.bounds and last.value <= first.value):
         return ChangeCells("?")
     interval = UNKNOWN
     if trend.total:
-        # Convert the ratio's interval to the metric's unit, or else use the difference's interval.
+        # `as_changes` converts the ratio's interval to the metric's unit.
         interval = as_changes(first.value, trend.total.ratio_ci95) or trend.total.ci95
     cells = relative_change(trend.metric, first.value, last.value, interval)
     if last in trend.bounds:

@@ -125,10 +125,7 @@ class SideTables:
         return worsened
 
     def _weaknesses_of_reference(self, others: Sequence[str]) -> list[str]:
-        """If the reference has a winner's mark, return the essential metrics in which it is beaten.
-
-        `_worsened_metrics` covers the weaknesses of any other winner.
-        """
+        """`_worsened_metrics` covers the weaknesses of any winner other than the reference."""
         reference_mark, *_ = self._sides.columns[self._sides.metrics[0]].marks
         if not reference_mark:
             return []

@@ -155,8 +155,6 @@ def _label(row: Row, column: int) -> str:
 
 
 class _Classification(NamedTuple):
-    """The indices of the summary rows, and of the rows that may be summaries or samples."""
-
     summaries: set[int]
     ambiguous: list[int]
 
@@ -210,7 +208,7 @@ class _Classifier:
         block_start = 0
         for i, label in enumerate(self._labels):
             if label in statistics:
-                # A label may be data if several rows have it, or if it is "average", as for a load.
+                # The label "average" may be data, as for a load.
                 is_sure = self._label_counts[label] == 1 and label != "average"
                 follows_summary = i - 1 in labelled and self._labels[i - 1] != label
                 if is_sure or follows_summary or self._matches_label(i, range(block_start, i)):

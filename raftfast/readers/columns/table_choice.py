@@ -123,7 +123,7 @@ def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
 def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
     """Append the fields of the enclosing records to each row, and return their keys."""
     keys = _outer_keys(table)
-    table.file.check_cells(len(keys) * len(rows))  # Reject a table that would grow too large.
+    table.file.check_cells(len(keys) * len(rows))
     for key in keys:
         for row in rows:  # In a joined table, `line` counts the items of the lists from 1.
             row.cells.append(table.outer[row.line - 1].get(key, ""))
@@ -156,12 +156,11 @@ def _wanted_within(table_name: str, wanted: Wanted) -> Wanted | None:
 
 
 def _single_choice(choices: Sequence[Choice], wanted: Wanted) -> Choice:
-    """Apply each preference that leaves a choice. Raises InputError if several choices remain."""
     if len(choices) > 1:
         choices = [each for each in choices if not _has_only_statistics(each.table)] or choices
     choices = [each for each in choices if each.column.is_named] or choices
     # `may_be_time` holds only for an ambiguous name such as no_writes_s, which is either a time in
-    # seconds or a rate. Prefer any other name.
+    # seconds or a rate.
     choices = [each for each in choices if not may_be_time(each.column.name)] or choices
     if len(choices) > 1:
         names = [choice.table.name for choice in choices]

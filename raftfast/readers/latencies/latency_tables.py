@@ -261,7 +261,7 @@ def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int,
         return None
     first, second = ({row.cell(i) for row in rows} for i in named[:2])
     # A wide table, or one whose heading repeats the names of its rows, could be a matrix with a
-    # column of remarks. It then counts as pairs only if some name occurs in both columns.
+    # column of remarks.
     share_names = bool(first & second)
     may_be_matrix = width > 3 or first <= set(heading)
     if may_be_matrix and not share_names:
@@ -467,5 +467,4 @@ def _has_numbered_names(rows: Sequence[Row]) -> bool:
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}
     # If the whole diagonal repeats the corner, such as "-", the first row could also be latencies.
-    # Accept it as labels only if it counts up from 0 or 1.
     return len(diagonal) > 1 or (counts_up(side) and int(side[0]) < 2)

@@ -25,7 +25,7 @@ _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)  # Excel's "s
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
 """Matches a line that begins with #, unless it begins with a spreadsheet's error such as #N/A. It
 also matches a # after white space, if more white space follows or no separator does."""
-_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')  # A cell in double quotes.
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')
 _STATES_UNIT = re.compile(
     r"^\W*(?:all |in |units?\b)|\b(?:times?|values|numbers|figures|latenc\w+|rtts?|trips?)"
     r"(?: are| is)?(?: \w+e[dn]| shown)? (?:in |[(\[])",
@@ -218,7 +218,6 @@ def _holds_units(cells: Sequence[str]) -> bool:
 def _count_titles(rows: Sequence[Row]) -> int:
     """Return the number of rows above the header row or the data of a multi-column table."""
     at = 0
-    # Of two rows of text, the upper is a title if it has one cell, or fewer cells than the lower.
     while at + 2 < len(rows) and rows[at].is_text and rows[at + 1].is_text:
         filled = rows[at].filled
         if filled > 1 and filled >= rows[at + 1].filled:
@@ -281,7 +280,6 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
 
     all_text = "".join(texts)
     possible_separators = _SEPARATORS + (" " if spaces else "")
-    # Reject a table with too many cells before splitting it.
     file.check_cells(max(map(all_text.count, possible_separators)))
     lines = _split(file, texts, separators, spaces)
     table.rows = [Row(line_numbers[i], list(map(clean_cell, cells))) for i, cells in lines]

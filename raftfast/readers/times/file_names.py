@@ -70,7 +70,6 @@ def _benchmark_names(paths: Sequence[str]) -> list[str]:
         return [_criterion_name(parts) for parts in all_parts]
     labels = ["/".join(parts) for parts in _without_common_folders(all_parts)]
     # The run may be the last number, as in nodes3-run1, or the first, as in run1/nodes3.
-    # Take the reading that leaves fewer benchmarks.
     by_last_number = _strip_run_numbers(labels, place=-1)
     by_first_number = _strip_run_numbers(labels, place=0)
     return min(by_last_number, by_first_number, key=lambda names: len(set(names)))

@@ -128,8 +128,7 @@ class EtcdSummary:
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)
-        # The keys of `removed_s` are member ids. A disconnected peer counts as removed, too, unless
-        # the latest configuration lists it as a voter.
+        # The keys of `removed_s` are member ids.
         self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
         self.removed |= _disconnected_peers(self.logs) - voters
         mentioned = _mentioned_members(self.logs, pages) - self.removed
@@ -157,7 +156,6 @@ class EtcdSummary:
         self.covered = self._covered()
 
     def _infer_writers(self, known_ids: frozenset[str]) -> None:
-        """Give `own_ids` to the logs that do not name their writer, where the others imply it."""
         for log in self.logs:
             if log.own_ids:
                 continue
@@ -308,7 +306,6 @@ class EtcdSummary:
         return days
 
     def _with_metric_facts(self, members: list[Member], *, counts_stalls: bool) -> list[Member]:
-        """With `counts_stalls`, the metrics replace the logged stalls and days as leader."""
         if counts_stalls:
             members = [replace(member, leader_days=None, stalls=0) for member in members]
         series = series_by_member(self.all_pages)
@@ -440,7 +437,6 @@ class EtcdSummary:
     def _signs(self) -> Iterator[Sign]:
         """Yield the signs of an outage that are not part of the term history."""
         for log in self.logs:
-            # `campaigns_s` has each campaign's time, whereas `campaigns` has its term.
             yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
             if len(log.own_ids) != 1 or not log.span:
                 continue
@@ -494,7 +490,6 @@ class EtcdSummary:
         # probably had before the timeout was changed.
         earlier = [(first_s, default_ms), *logged]
         by_default = causes.elections(earlier)
-        # Count the elections that a known stall explains with each assumption.
         explained, _unexplained = needless(elections)
         explained_by_default, _unexplained = needless(by_default)
         if not logged and explained_by_default <= explained:
@@ -695,7 +690,6 @@ def _implied_campaigns(log: EtcdLog, start_s: float) -> Iterator[Sign]:
 
 
 def _events_with_members(log: EtcdLog) -> Iterator[tuple[str, ProcessEvent]]:
-    """Yield each process event of a log with its member's id or, failing that, its host."""
     events = log.process.events()
     first_id_by_host = {event.host: event.member for event in reversed(events) if event.member}
     hosts = {event.host for event in events}

@@ -194,7 +194,6 @@ class HashicorpLog:
                 self._add_late_error()
             elif b"raft" in line:
                 self.hosts.add(parse_host(line))
-        # Pass on the lines that may show that the process has started, is alive or has exited.
         for offset in sorted(self.process.relevant_offsets(block)):
             self.process.add(block, offset)
 
@@ -205,7 +204,6 @@ class HashicorpLog:
                 return
 
     def finish(self) -> None:
-        """Call this after the last block."""
         # Only now can the clock infer the year of the timestamps that lack it.
         unix_time_s = self._clock.settled
         events = [event._replace(at_s=unix_time_s(time)) for time, event in self._unsettled]
@@ -355,7 +353,7 @@ def _contact(line: bytes) -> tuple[str, float]:
     if match := _CONTACT.search(line):
         peer, text = (part.decode(errors="replace") for part in match.groups() if part)
         return peer, compound_ms(text) or 0.0
-    try:  # In a JSON line, the duration is a text with a unit, or a number of ns.
+    try:
         fields = json.loads(line[line.index(b"{") :])
         time = fields["time"]
         silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS

@@ -198,7 +198,6 @@ def _fewest_nodes(logs: Sequence[HashicorpLog]) -> int:
 
 
 def _unreachable(servers: Sequence[ServerHistory], size: int) -> tuple[Unreachable, ...]:
-    """Return the followers that the last leader cannot reach, unless other logs end much later."""
     leader = max(servers, key=lambda server: server.last_led_s)
     if any(server.last_s > leader.last_s + COLLECTED_S for server in servers):
         return ()

@@ -233,8 +233,6 @@ def _outlier_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -> 
 
 
 class _Failures(NamedTuple):
-    """The measured elections of one version that produced no leader."""
-
     version_name: str
     failed: int
     size: int

@@ -117,8 +117,7 @@ def _is_valid(name: str, written: str) -> bool:
         key = full_key(name)
         value = parse_value(written, key, OVERRIDE)
         layer = from_keys({key: value}, source=OVERRIDE, folder=Path.cwd())
-        # The layer maps full keys to values. It stores a part of a distribution under the key of
-        # the whole distribution.
+        # The layer stores a part of a distribution under the key of the whole distribution.
         for layer_key, layer_value in layer.values.items():
             # A list, as in latency.uniform=[1,2], may be a whole distribution, so parse it below.
             if key.startswith(f"{layer_key}.") and not isinstance(value, list):
@@ -127,7 +126,7 @@ def _is_valid(name: str, written: str) -> bool:
                 return isinstance(without_unit, int | float)
             if layer_key in PART_KEYS or is_parameter(layer_key) or settings.is_setting(layer_key):
                 return isinstance(layer_value, int | float)
-            parse_key_value(layer_key, layer_value, layer, files={})  # This raises if invalid.
+            parse_key_value(layer_key, layer_value, layer, files={})
     except InputError:
         return False
     return True

@@ -145,7 +145,6 @@ class ConfigurationNames:
 
 
 def clearly_differs(estimates: Estimates, row: int, condition: int) -> Bools:
-    """Return the conditions in which a row's interval lies outside its interval in `condition`."""
     lows, highs = estimates.low[row], estimates.high[row]
     return np.asarray((highs < lows[condition]) | (lows > highs[condition]))
 

@@ -170,12 +170,12 @@ def _limitations(ranking: Importance) -> list[str]:
 
 
 def _is_relative(ranking: Importance) -> bool:
-    """Return whether the effects also have ratios, which requires the metric to be a time."""
+    """Ratios require the metric to be a time."""
     return any(effect.relative for effect in ranking.effects)
 
 
 def _may_be_chance(effect: Effect) -> bool:
-    """Return whether the interval reaches down to no effect, at which its lower end is clamped."""
+    """The lower end of an interval is clamped at no effect."""
     if effect.relative:
         lowest_ratio, _ = effect.relative.ci95
         return lowest_ratio == 1
@@ -189,7 +189,7 @@ def _best_and_worst(effect: Effect) -> list[str]:
         return ["varies", ""]
     if not effect.difference or _may_be_chance(effect):
         return ["", ""]
-    shown = effect.relative or effect  # `relative` is the same effect, measured as a ratio.
+    shown = effect.relative or effect
     return [_values(shown.best), _values(shown.worst)]
 
 
@@ -267,12 +267,10 @@ def _marked_name(effect: Effect) -> str:
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """There are several keys if they share one effect."""
     return "+".join(map(short_name, values))
 
 
 def _values(values: Mapping[str, Any]) -> str:
-    """Return values as they are typed, but shorten a strategy NAME=FORMULA to its name."""
     return "/".join(without_formula(key, as_typed(key, value)) for key, value in values.items())
 
 

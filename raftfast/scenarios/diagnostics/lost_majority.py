@@ -148,7 +148,6 @@ def _has_fixed_sides(event: Event) -> bool:
 
 
 def _splits_majority(event: Event, voters: set[int], votes_needed: int) -> bool:
-    """Return whether an event is a partition whose sides are all certainly too small to elect."""
     if event.do != "partition" or not isinstance(event.groups, tuple):
         return False
     # A role is assumed to stand for a voter. Learners and servers that are down add no vote.

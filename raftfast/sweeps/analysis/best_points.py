@@ -568,10 +568,7 @@ def _number_groups(bins_of_keys: Sequence[Bins]) -> tuple[NDArray[np.intp], NDAr
 
 
 def _sampled_choices(result: SweepColumns, per: Sequence[str]) -> list[str]:
-    """Return the first few configurable keys of a sample, or [] if none has sampled numbers.
-
-    Keys with sampled numbers come first, and among them the timeouts.
-    """
+    """Return the first few configurable keys of a sample, or [] if none has sampled numbers."""
     has_sampled_numbers: dict[str, bool] = {}
     for axis in result.spec.parts.axes:
         are_sampled = [is_sampled(column) for column in axis.columns]
@@ -587,7 +584,6 @@ def _sampled_choices(result: SweepColumns, per: Sequence[str]) -> list[str]:
 
 
 def _add_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
-    """Give each group the number of other points whose interval overlaps that of its best point."""
     if not result.interval_of(by):
         return
     finished = result["point"]

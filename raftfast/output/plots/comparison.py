@@ -286,7 +286,7 @@ def _draw_panel(
     axes.spines.left.set_visible(False)
     only_row = rows[0] if len(rows) == 1 else None
     if only_row and only_row.verdict in ("lower", "higher"):
-        words = only_row._shown_words  # The verdict as a phrase, such as "7.3 % faster".
+        words = only_row._shown_words
         if words == NEVER_OBSERVED:  # The metric has fallen to 0.
             words += f" with {shorten(names[0], _NAME_MAX)}"
         axes.set_title(f"{axes.get_title('left')}:\n{words}")

@@ -239,7 +239,6 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 
 
 def _clause(row: Comparison, main_time: str) -> _Clause:
-    """Return the words for a clear difference."""
     metric = Metric.of(row.metric)
     if row._shown_words == NEVER_OBSERVED:
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")

@@ -28,8 +28,6 @@ _INTERVAL = "(95 %)"  # This is short, to leave room for the subjects beside thr
 
 
 class _Column(NamedTuple):
-    """The cells of one scenario in one column."""
-
     by_version: Sequence[str]
     overall: str = ""
     interval: str = ""
@@ -81,7 +79,7 @@ def version_table(
 def _metric_column(
     trend: Trend | None, versions: Sequence[Version], shown: Sequence[int]
 ) -> _Column:
-    if trend is None:  # Only other scenarios have this metric.
+    if trend is None:
         return _Column([""] * len(shown))
     total = total_change(trend, versions)
     return _Column(_value_cells(trend, shown), total.change, total.interval)

@@ -67,7 +67,7 @@ def absolute_change(change: float, interval: Ends, unit: Unit) -> ChangeCells:
     low, high = (None if end is None else end / unit.size for end in interval)
     places = _places(change, low, high)
     change_text = signed(change, places) + unit.suffix
-    if interval == UNKNOWN:  # Both ends are None.
+    if interval == UNKNOWN:
         return ChangeCells(change_text)
     low_text, high_text = (signed(end, places).removeprefix("+") for end in (low, high))
     return ChangeCells(change_text, f"{low_text} to {high_text}{unit.suffix}")

@@ -52,8 +52,7 @@ def _verdict_clauses(fit: Fit) -> list[str]:
     if fit.explanation is not None:
         clauses.append(_explanation_text(fit.explanation))
     elif fit.write_ms:
-        # This is the interval at which the measuring client tried to write, or 0 unless that
-        # interval can explain the misfit.
+        # `write_ms` is 0 unless the interval between writes can explain the misfit.
         clauses.append(
             f"the likely cause is the measurement, which tries to write only every "
             f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
@@ -110,7 +109,6 @@ def _sections(fit: Fit, medium: Medium) -> list[Sequence[Item]]:
 
 
 def _estimable(compared: MeasuredComparison) -> list[MeasuredQuantile]:
-    """Omit the p99 if a sample is too small for its interval."""
     fewest = min(compared.measured, compared.simulated)
     return [row for row in compared.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
 

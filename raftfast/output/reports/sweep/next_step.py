@@ -86,7 +86,6 @@ class NextCommands:
         """Return the command or the call that gives every point this many trials."""
         is_unsaved = self._path == MEMORY
         is_sweep_command = is_command() and "sweep" in self.command[:2]
-        # Without a file that can be resumed by itself, repeat the user's command.
         if is_sweep_command and (is_unsaved or self._code_names):
             return Lines(shell(with_option(self.command, "-n", str(trials))))
         if is_unsaved:

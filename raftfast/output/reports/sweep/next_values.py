@@ -71,7 +71,6 @@ class NextValues:
 
     @property
     def _is_worth_another_sweep(self) -> bool:
-        # There must be several configurations, and the real system must accept the winner.
         return self.recommendation.has_choice and not self.recommendation.is_only_for_simulations
 
     @cached_property
@@ -131,7 +130,7 @@ class NextValues:
         phrases = [
             f"a {_DIRECTIONS[end]} {short_name(key)}, such as {value_text(example, key=key)}"
             for key, end, example in extensions
-            if example is not None  # None means that no permitted value was found.
+            if example is not None
         ]
         if phrases:
             return f"Try {', or '.join(phrases)}."

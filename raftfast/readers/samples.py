@@ -400,7 +400,7 @@ def _are_batches(block_sizes: Sequence[int]) -> bool:
 
 def _check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
     """Report text that suggests more failed elections than the `failures` among the rows."""
-    left_out = table.left_out  # The unused text of the file, by its kind.
+    left_out = table.left_out
     around = [*left_out["title"], *left_out["comment"], *left_out["note"], *left_out["row"]]
     # `fields` holds summaries and the other fields of a JSON document, such as "failed: 3".
     texts = [text[:_REMARK_CHARACTERS_MAX] for text in (*table.fields, *around)]

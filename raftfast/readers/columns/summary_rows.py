@@ -107,7 +107,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
     def number_pattern(row: Row) -> tuple[bool, ...]:
         return tuple(map(is_number, row.cells[:width]))
 
-    wide_rows = [row for row in rows if row.cell(width)]  # A cell beyond the row's end is "".
+    wide_rows = [row for row in rows if row.cell(width)]
     if not wide_rows:
         return
     usual_patterns = {number_pattern(row) for row in rows if not row.cell(width)}

@@ -90,7 +90,7 @@ def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
 
 def _choose_lists(tables: Sequence[TextTable], wanted: Wanted) -> Choice | None:
     """Return the joined lists of times, if there are any. Raises InputError without --per."""
-    if wanted.is_latency:  # The file supplies a scenario's latencies or pauses, not election times.
+    if wanted.is_latency:
         return None
     file = tables[0].file
     candidates = []
@@ -203,7 +203,6 @@ def _choose_among(tables: Sequence[TextTable], wanted: Wanted) -> Choice:
     if not wanted.column:
         _check_no_summary(table, timed, headings, wanted)
         _warn_if_ambiguous(table, column, timed, wanted)
-    # The user is told what is in `left_out` and `notes`.
     if not table.file.is_json:
         table.left_out["table"] += [name for name in all_names if name != table.name]
     if table.name and table.name != column.name:
@@ -238,7 +237,6 @@ def _find_candidates(
             )
         return column
 
-    # Skip the Markdown tables that list only settings or servers, unless --column gives a heading.
     if not wanted.column or wanted.column.isdecimal():
         tables = [table for table in tables if not table.is_setup] or tables
     candidates = [Choice(*found) for found in read_each_table(tables, find_checked_column)]
@@ -268,7 +266,6 @@ def _may_be_timeouts(table: TextTable) -> bool:
 
 
 def _is_less_likely(table: TextTable, column: ChosenColumn, alternative: TextTable) -> bool:
-    """Return whether the times are rather in `alternative`, which has no clear column."""
     if column.is_named:
         return False
     if is_setting(table, column):

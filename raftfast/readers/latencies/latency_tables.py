@@ -222,17 +222,16 @@ def _latencies_by_pair(
     """Return the latency cell of each pair of places. It is empty if the measurement failed."""
     texts = cells_with_units(table, headings, rows, column)
     times_ms = rough_times_ms(texts, unit=None)
-    # Another column, such as a status, may mark a measurement as failed.
     outcomes = Outcomes(
         table=table, names=headings, rows=rows, column=column, times_ms=times_ms, is_latency=True
     )
     failed = outcomes.find_failures()
-    table.warn()  # This reports the ambiguities that reading the table has collected.
+    table.warn()
     latencies: dict[tuple[str, str], str] = {}
     from_column, to_column = endpoints
     for index, row in enumerate(rows):
         between = (row.cell(from_column), row.cell(to_column))
-        extra_cell = row.cell(len(headings))  # `cell` returns "" beyond the end of a row.
+        extra_cell = row.cell(len(headings))
         if extra_cell or not all(between):
             problem = f"must have {len(headings)} cells, among them two names and a latency"
             raise table.file.fail(problem, row.line)

@@ -219,7 +219,6 @@ def _failure_counts(headings: tuple[str, ...], rows: list[list[str]]) -> list[st
 
 
 def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str]) -> list[str]:
-    """`timed_runs` names the runs in the table of times."""
     if _FAILED_RUNS.fullmatch(section.title.lower()):
         is_labelled = True
     elif section.headings[0] in (*_TRIAL_HEADINGS, "#", "run #"):
@@ -238,7 +237,6 @@ def _failed_runs(section: _Section, rows: list[list[str]], timed_runs: set[str])
 
 def _add_settings_as_titles(tables: list[TextTable]) -> None:
     """Treat settings above a single column like any other text there, which may name its unit."""
-    # A row `is_text` if none of its cells is a number.
     settings = [row for table in tables if table.is_setup for row in table.rows if row.is_text]
     for table in tables:
         if table.width == 1:

@@ -216,7 +216,6 @@ def _holds_units(cells: Sequence[str]) -> bool:
 
 
 def _count_titles(rows: Sequence[Row]) -> int:
-    """Return the number of rows above the header row or the data of a multi-column table."""
     at = 0
     while at + 2 < len(rows) and rows[at].is_text and rows[at + 1].is_text:
         filled = rows[at].filled

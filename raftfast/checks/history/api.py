@@ -122,7 +122,6 @@ def _check_metrics(metrics: Sequence[str]) -> None:
 
 
 def _is_from_baseline(version: Version) -> bool:
-    # `whole` loads the complete baseline. A file of measured times has no such function.
     return version.whole is not None
 
 
@@ -243,7 +242,7 @@ def _censoring_notes(versions: Sequence[Version], all_trends: Sequence[Trend]) -
     failing = []
     for version in versions:
         for elections in version.measured.values():
-            sample = elections.sample  # Its `seen` counts the elections that produced a leader.
+            sample = elections.sample
             is_code_benchmark = elections.method.tool
             if not is_code_benchmark and sample.seen < sample.size:
                 failing.append(_Failures(version.name, sample.size - sample.seen, sample.size))

@@ -121,7 +121,6 @@ def _is_valid(name: str, written: str) -> bool:
         for layer_key, layer_value in layer.values.items():
             # A list, as in latency.uniform=[1,2], may be a whole distribution, so parse it below.
             if key.startswith(f"{layer_key}.") and not isinstance(value, list):
-                # A part of a distribution must be a single time.
                 without_unit = in_numbers(key="", value=value, is_time=True)
                 return isinstance(without_unit, int | float)
             if layer_key in PART_KEYS or is_parameter(layer_key) or settings.is_setting(layer_key):

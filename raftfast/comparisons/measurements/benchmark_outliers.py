@@ -82,8 +82,7 @@ def outlier_notes(sides: Iterable[Elections]) -> list[str]:
 
 
 def _split_rounds(times: Elections) -> _Rounds | None:
-    """Return None unless the times are a benchmark's rounds, and their spread is known."""
-    # `method` describes the source of the times. A folder's times are the means of whole runs.
+    # A folder's times are the means of whole runs.
     are_rounds = times.method.tool and not times.method.is_folder
     if not are_rounds or times.failures:
         return None

@@ -128,7 +128,6 @@ class EtcdSummary:
         self._has_history = any(page.has_history for page in pages)
 
         voters = _latest_voters(self.logs)
-        # The keys of `removed_s` are member ids.
         self.removed = removed_members(pages).union(*(log.removed_s for log in self.logs))
         self.removed |= _disconnected_peers(self.logs) - voters
         mentioned = _mentioned_members(self.logs, pages) - self.removed
@@ -170,7 +169,7 @@ class EtcdSummary:
                 self.ids |= log.own_ids
 
     def _shows_all_members(self) -> bool:
-        if any(log.is_alone for log in self.logs):  # The member started without peers.
+        if any(log.is_alone for log in self.logs):
             return True
         # A leader's page lists round trips to all its peers, unless the user has filtered it. The
         # id, the time and the version come from unrelated metrics, so they suggest a whole page.

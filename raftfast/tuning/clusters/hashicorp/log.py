@@ -204,7 +204,6 @@ class HashicorpLog:
                 return
 
     def finish(self) -> None:
-        # Only now can the clock infer the year of the timestamps that lack it.
         unix_time_s = self._clock.settled
         events = [event._replace(at_s=unix_time_s(time)) for time, event in self._unsettled]
         self._unsettled.clear()

@@ -64,7 +64,6 @@ def _usual_count(fault: Event, scenario: Simulated) -> int:
 
 
 def _start_range_ms(event: Event) -> tuple[float, float]:
-    """A repeated event can start at any time."""
     return event.at_ms or (0.0, math.inf)
 
 
@@ -123,7 +122,6 @@ def _keeps_majority(scenario: Simulated, events: Sequence[Event]) -> bool:
 
 
 def _unreachable_voters(server: int, event: Event, voters: set[int]) -> set[int]:
-    """Return the voters that an event certainly separates from a server, in either direction."""
     unreachable: set[int] = set()
     if isinstance(event.from_, tuple) and isinstance(event.to, tuple):
         if server in event.from_:

@@ -405,11 +405,10 @@ def _align_rows(
     for i, key in enumerate(column_keys):
         if key not in summaries and (key in row_keys or not _is_remark(rows, i)):
             kept_columns.append(i)
-    left_out = table.left_out
-    left_out["other column"] += [
-        name for i, name in enumerate(column_names) if i not in kept_columns
-    ]
-    left_out["row"] += [name for name in row_names if normalise_name(name) not in rows_by_key]
+    other_columns = [name for i, name in enumerate(column_names) if i not in kept_columns]
+    other_rows = [name for name in row_names if normalise_name(name) not in rows_by_key]
+    table.left_out["other column"] += other_columns
+    table.left_out["row"] += other_rows
 
     if sorted(column_keys[i] for i in kept_columns) != sorted(rows_by_key):
         shown = f"columns are {listed(column_names)}, rows {listed(row_names)}"

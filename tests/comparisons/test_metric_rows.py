@@ -13,8 +13,8 @@ import pytest
 from raftfast import Scenario, run
 from raftfast.comparisons.metric_rows import Differences, Trials, compare, find, judge
 from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, select_metrics
-from raftfast.comparisons.sides import SideColumn
-from raftfast.statistics.columns import COLUMNS
+from raftfast.comparisons.sides import HistogramColumns, SideColumn
+from raftfast.statistics.columns import COLUMNS, Columns
 from raftfast.statistics.differences import Difference
 
 CENSORED = {"timeouts": {"election_ms": [150, 160]}, "stop": {"limit_ms": 400}}
@@ -332,3 +332,11 @@ def test_further_trials_allow_for_the_looks_and_need_twenty_trials_in_the_tail()
 def test_a_column_is_empty_only_if_no_trial_has_a_value(absent, is_empty):
     values = np.where(np.arange(2) < absent, np.nan, 5.0)
     assert SideColumn(values, np.zeros(2, bool)).is_empty == is_empty
+
+
+def test_asking_for_a_measurement_by_name_builds_no_column(monkeypatch):
+    result = run("paper", 5)
+    for columns in (Columns(), HistogramColumns(result.histograms())):
+        monkeypatch.delattr(type(columns), "__getitem__")
+        assert "election_ms" in columns
+        assert "failover_ms" not in columns

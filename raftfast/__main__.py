@@ -16,7 +16,7 @@ def main() -> int:
     """
     # Disable numpy's linear algebra threads. raftfast does not need them, and they spin at startup.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    gc.set_threshold(100_000)  # Collect rarely, because imports create many objects but no garbage.
+    gc.set_threshold(200_000)  # Collect rarely, because imports create many objects but no garbage.
     # Allocate and free one large block, so that glibc retains freed memory up to that size.
     # Otherwise glibc returns every temporary array to the system, and each new array page-faults.
     bytes(_KEPT_BYTES)

@@ -39,6 +39,7 @@ class Contents:
 
     Attributes:
         functions: The user's functions that the strategy can reach.
+        modules: The modules that these functions use.
         data: The values that it can reach, and that the hash leaves out.
         hash: A hash of these functions' text, of the top-level statements that set the names which
             they use, and of `constants`.
@@ -48,6 +49,7 @@ class Contents:
 
     def __init__(self, strategy: object, *, skips_state: bool = False) -> None:
         self.functions: list[FunctionType] = []
+        self.modules: list[ModuleType] = []
         self.data: list[object] = []
         self._texts: list[str] = []
         self._assigned: set[str] = set()
@@ -80,6 +82,7 @@ class Contents:
         elif kind is FunctionType:
             yield from self._function_members(value)
         elif issubclass(kind, ModuleType):
+            self.modules.append(value)
             self._texts += filter(None, [module_source(value)])
         elif issubclass(kind, type):
             if self._is_users(value.__module__):

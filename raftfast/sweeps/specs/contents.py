@@ -55,7 +55,7 @@ def _stored(read: Distribution | Latencies) -> dict[str, Any]:
     if isinstance(read, Distribution):
         return {"law": msgspec.to_builtins(read)}
     fields = msgspec.to_builtins(read._asdict())
-    # Leave out empty names, because earlier versions neither store nor accept them.
+    # Leave out empty names, because stored names must match the size of the matrix.
     return fields if read.names else {"matrix": fields["matrix"]}
 
 

@@ -1,1 +1,0 @@
-"""Keeps the import paths and the pickles of earlier releases working."""

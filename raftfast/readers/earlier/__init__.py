@@ -1,1 +1,0 @@
-"""Reads files as earlier releases did, to recognise what those releases stored."""

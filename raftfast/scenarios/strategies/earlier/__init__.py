@@ -1,1 +1,0 @@
-"""Recognises the strategies in Python that earlier releases stored."""

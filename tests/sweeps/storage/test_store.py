@@ -190,9 +190,10 @@ def test_a_sweep_killed_while_creating_its_file_starts_again(tmp_path):
     path = tmp_path / "begun.db"
     script = (
         "import os, sys\n"
-        "from raftfast.sweeps import store, sweeping\n"
-        "store.ResultsFile.set_meta = lambda *of: os._exit(9)\n"
-        "sweeping.sweep({'sweep': {'cluster.nodes': [3, 5]}}, sys.argv[1])\n"
+        "import raftfast\n"
+        "from raftfast.sweeps.storage.results_file import ResultsFile\n"
+        "ResultsFile.set_meta = lambda *of: os._exit(9)\n"
+        "raftfast.sweep({'sweep': {'cluster.nodes': [3, 5]}}, sys.argv[1])\n"
     )
     killed = subprocess.run([sys.executable, "-c", script, str(path)], check=False)
     assert killed.returncode == 9

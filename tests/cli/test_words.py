@@ -143,7 +143,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
         ),
         pytest.param(
             partial(sweep, vary={"nodes": [3]}),
-            {"crashes_per_month": 2, "nodes": 5, "stable_ms": 5},
+            {"crashes_per_month": 2, "stable_ms": 5},
             id="sweep",
         ),
         pytest.param(partial(raftfast.run, n=5), {"stable_ms": 5}, id="run"),

@@ -395,8 +395,8 @@ def test_keys_without_an_effect_are_rejected(tmp_path: Path) -> None:
     [
         (b"", "is empty"),
         (b" \n# nothing\n", "is empty"),
-        (b"\xff\xfe\x00", "is not a text file"),
-        (b"a = \xe9", "is not a text file"),
+        (b"\xff\xfe\x00\x00\x00", "is not a text file"),
+        (b"a = \xe9", "line 1"),
         (b"seed = 1\nname = \n", "line 2, column 8: is not valid TOML"),
         (b"seed = [1,\n", "line 1, column 11: is not valid TOML"),
         (b"seed = 1\nseed = 2\n", "line 2, column 9: is not valid TOML"),

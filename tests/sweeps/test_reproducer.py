@@ -24,7 +24,7 @@ def test_a_correction_that_spares_the_first_block_is_found(tmp_path, monkeypatch
 
     with monkeypatch.context() as patch:
         patch.setattr(Worker, "run", earlier_run)
-        patch.setattr("raftfast.sweeps.storage.opening.VERSION", "0.4.1")
         digests(2 * BLOCK, "old.db")
+    monkeypatch.setattr("raftfast.sweeps.storage.meta_table.RESULTS_VERSION", "99.0.0")
     with pytest.warns(Notice, match="starts again"):
         assert digests(3 * BLOCK, "old.db") == digests(3 * BLOCK, "new.db")

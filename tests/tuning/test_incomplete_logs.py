@@ -1,5 +1,7 @@
 """`tune` claims only what excerpts and the logs of single members show."""
 
+import json
+import os
 from datetime import UTC, datetime
 
 import pytest
@@ -285,3 +287,23 @@ def test_the_longest_sync_of_any_disk_is_reported(tmp_path, logs, longest_ms, re
     assert [finding.evidence["longest_ms"] for finding in slow_syncs] == reported_ms
     simulates_stall = fraction_above(advice.cluster.scenario.node.persist_ms, 1000) > 0
     assert simulates_stall == bool(reported_ms)
+
+
+@pytest.mark.parametrize("layout", ["cp{}.log", "cp{}/etcd.log", "pods/cp{}/etcd/0.log"])
+def test_logs_with_one_name_in_several_folders_are_several_members(tmp_path, layout):
+    compacted = {"level": "info", "caller": "mvcc/kvstore_compaction.go:66"}
+    compacted["msg"] = "finished scheduled compaction"
+    slow_sync = {"level": "warn", "caller": "wal/wal.go:805", "msg": "slow fdatasync", "took": "2s"}
+    for member in range(1, 6):
+        entries = [compacted, slow_sync if member == 4 else compacted, compacted]
+        lines = [
+            json.dumps({"level": entry["level"], "ts": f"2026-03-0{day}T00:00:00.000Z", **entry})
+            for day, entry in enumerate(entries, 1)
+        ]
+        path = tmp_path / layout.format(member)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("\n".join([*lines, ""]), encoding="utf-8")
+    data = read_cluster([tmp_path])
+    (slow,) = [finding for finding in findings(data, None) if finding.kind == "slow syncs"]
+    assert len(data.members) == 5
+    assert slow.members == (os.path.normpath(layout.removeprefix("pods/").format(4)),)

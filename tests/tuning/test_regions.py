@@ -8,6 +8,7 @@ import pytest
 import raftfast
 from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative, Page
+from raftfast.tuning.findings import findings
 
 LIMITS_S = [0.0001 * 2**power for power in range(16)] + [math.inf]
 
@@ -132,3 +133,46 @@ def test_zeros_are_dropped_although_the_median_probe_of_their_end_opens_a_connec
     probes_ms = dict.fromkeys(DIRECTIONS, [50, 215] * 50)
     probes_ms["a1", "c3"] = probes_ms["b2", "c3"] = [0] * 48 + [50, 215] * 50 + [215]
     assert links_ms(tmp_path, probes_ms) == pytest.approx([50] * 3, rel=0.1)
+
+
+def cluster_with(tmp_path, round_trips_ms, trips, pings_ms=()):
+    """Read the page of a member whose connecting probes take this number of round trips."""
+    name = "etcd_network_peer_round_trip_time_seconds"
+    lines = ['etcd_server_version{server_version="3.5.12"} 1', 'etcd_server_id{server_id="a1"} 1']
+    lines += ["etcd_server_has_leader 1", "etcd_server_leader_changes_seen_total 1"]
+    for peer, round_trip_ms in zip(("b2", "c3"), round_trips_ms, strict=True):
+        found = probes([round_trip_ms, trips * round_trip_ms] * 50)
+        for limit_s, count in found.counts.items():
+            limit = "+Inf" if limit_s == math.inf else limit_s
+            lines.append(f'{name}_bucket{{To="{peer}",le="{limit}"}} {count}')
+        lines += [f'{name}_sum{{To="{peer}"}} {found.sum_s}', f'{name}_count{{To="{peer}"}} 100']
+    (tmp_path / "metrics.txt").write_text("\n".join([*lines, ""]), encoding="utf-8")
+    for number, ping_ms in enumerate(pings_ms):
+        reply = f"64 bytes from 10.0.0.{number}: icmp_seq=1 ttl=64 time={ping_ms} ms\n"
+        (tmp_path / f"ping{number}.txt").write_text(reply * 5, encoding="utf-8")
+    return read_cluster(sorted(tmp_path.iterdir()))
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("trips", [2, 3, 4])
+@pytest.mark.parametrize("factor", [1, 4 / 3, 5 / 3])
+@pytest.mark.parametrize("near_ms", range(26, 206, 9))
+def test_one_ping_gives_the_round_trips_with_and_without_tls(tmp_path, near_ms, factor, trips):
+    links_ms = [near_ms, near_ms * factor]
+    data = cluster_with(tmp_path, links_ms, trips, pings_ms=[near_ms])
+    assert sorted(data.rtt_ms[0]) == pytest.approx([0, *links_ms], rel=0.01)
+    assert "slow link" not in [finding.kind for finding in findings(data, None)]
+    assert not any("TLS" in note for note in data.notes)
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("trips", [2, 3, 4])
+@pytest.mark.parametrize("round_trip_ms", range(26, 206, 9))
+def test_without_a_ping_the_round_trips_are_upper_bounds(tmp_path, round_trip_ms, trips):
+    data = cluster_with(tmp_path, [round_trip_ms] * 2, trips)
+    assert "slow link" not in [finding.kind for finding in findings(data, None)]
+    if trips == 2:
+        assert data.rtt_ms[0][1] == pytest.approx(round_trip_ms)
+    else:
+        assert data.rtt_ms[0][1] >= round_trip_ms
+        assert any("round trips are upper bounds" in note for note in data.notes)

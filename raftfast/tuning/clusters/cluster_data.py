@@ -284,6 +284,7 @@ class ClusterData:
         expired_leases: The number of times that PD's leader stepped down because its lease had
             expired.
         slowest_trips_ms: The highest 99th percentile of the round trips between two members.
+        tls_probe_ms: How long a probe with a TLS handshake can take on a healthy link, or 0.
         outages: The periods without a leader that were much longer than an election.
         lost_leases: The number of times that a Kubernetes controller logged the loss of its lease.
         shutdowns: The periods in which a majority, or every member with a log, had stopped.
@@ -326,6 +327,7 @@ class ClusterData:
     timeouts_ms: Mapping[str, float] = field(default_factory=dict, hash=False)
     expired_leases: int = 0
     slowest_trips_ms: float = 0.0
+    tls_probe_ms: float = 0.0
     outages: tuple[Outage, ...] = ()
     lost_leases: int = 0
     shutdowns: tuple[Shutdown, ...] = ()

@@ -7,7 +7,6 @@ the members then start without finding a leader, which does not happen in a roll
 from __future__ import annotations
 
 import math
-import os
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -15,6 +14,7 @@ from itertools import chain, pairwise
 from typing import NamedTuple
 
 from .cluster_data import Outage, Shutdown
+from .file_labels import file_labels
 from .logs.process_log import EXIT_STATUS, ProcessEvent
 from .metrics.member_series import Spans
 from .outages import GAP_S, shortest_outage_s
@@ -56,6 +56,7 @@ def add_unnamed_files(
     }
     hosts = {event.host: member for member, logged in identified.items() for event in logged}
     with_events = [(path, logged) for path, logged in files if logged]
+    labels = file_labels(path for path, _ in with_events)
     for path, logged in sorted(with_events, key=lambda file: _span(file[1])):
         if logged[0].host:
             for event in logged:
@@ -67,8 +68,7 @@ def add_unnamed_files(
             (min(max(first_s - b, a - last_s) for a, b in spans[member]), member)
             for member in spans
         )
-        name = path if os.path.basename(path) in events else os.path.basename(path)
-        _, member = min((gap for gap in gaps if gap[0] > 0), default=(0.0, name))
+        _, member = min((gap for gap in gaps if gap[0] > 0), default=(0.0, labels[path]))
         events.setdefault(member, []).extend(logged)
         spans.setdefault(member, []).append((first_s, last_s))
     return events

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
@@ -18,13 +17,15 @@ _BURST_FRACTION = 1 / 1000
 """Stalls less than this fraction of the logged period apart count as one incident."""
 
 
-def add_hint_and_syncs(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) -> Member:
+def add_hint_and_syncs(
+    member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page], file_labels: Mapping[str, str]
+) -> Member:
     """Return a copy of a member with its host or file name and its disk sync durations added."""
     member_logs = [log for log in logs if log.own_ids == {member.id}]
     member_pages = [page for page in pages if page.member == member.id]
     hints = [log.own_name or log.host for log in member_logs]
-    hints += [os.path.basename(log.source) for log in member_logs]
-    hints += [os.path.basename(page.file) for page in member_pages if page.file]
+    hints += [file_labels[log.source] for log in member_logs]
+    hints += [file_labels[page.file] for page in member_pages if page.file]
     fsyncs = member_pages[-1].fsyncs.histogram() if member_pages else None
     return replace(member, hint=next(filter(None, hints), None), fsyncs=fsyncs)
 

@@ -14,11 +14,11 @@ outage, such as that a member "lacks" a leader at some time. `Spans` merges peri
 from __future__ import annotations
 
 import math
-import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import cached_property
 from itertools import chain, pairwise
 
 from raftfast._util.units import DAY_S
@@ -34,6 +34,7 @@ from raftfast.tuning.clusters.cluster_data import (
     Unreachable,
     needless,
 )
+from raftfast.tuning.clusters.file_labels import file_labels
 from raftfast.tuning.clusters.logs.process_log import ProcessEvent
 from raftfast.tuning.clusters.metrics.etcd_metrics import (
     HAS_LEADER,
@@ -43,6 +44,7 @@ from raftfast.tuning.clusters.metrics.etcd_metrics import (
     STARTED,
     Page,
 )
+from raftfast.tuning.clusters.metrics.handshakes import Handshakes, infer_handshakes
 from raftfast.tuning.clusters.metrics.member_series import Spans, removed_members, series_by_member
 from raftfast.tuning.clusters.metrics.unanswered_probes import drop_unanswered_probes
 from raftfast.tuning.clusters.outages import (
@@ -177,18 +179,23 @@ class EtcdSummary:
             page.leads and page.has_id and page.taken_s and page.version for page in self.pages
         )
 
+    @cached_property
+    def _file_labels(self) -> dict[str, str]:
+        page_files = [page.file for page in self.all_pages if page.file]
+        return file_labels([*(log.source for log in self.logs), *page_files])
+
     def _invent_writers(self) -> None:
         """Make up member ids for the logs, if no current member is known.
 
-        Each host counts as one member. If the hosts are unknown, members are named by their files'
-        base names, so logs that overlap in time count as different members if those names differ.
+        Each host counts as one member. If the hosts are unknown, members are named by their
+        files, so logs that overlap in time count as different members.
         """
         ends_s: dict[str, float] = {}
         for log in self.logs:
             start_s, end_s = log.span or (0.0, 0.0)
             # A file that begins after another one has ended may be its rotated successor.
             earlier = next((name for name in ends_s if ends_s[name] <= start_s), None)
-            name = log.host or earlier or os.path.basename(log.source)
+            name = log.host or earlier or self._file_labels[log.source]
             log.own_ids = {name}
             ends_s[name] = end_s
         self.ids = frozenset(ends_s)
@@ -274,6 +281,7 @@ class EtcdSummary:
             timeouts_ms=self._mixed_timeouts_ms(members),
             expired_leases=len(expiries_s),
             slowest_trips_ms=self._slowest_trips_ms(),
+            tls_probe_ms=self._handshakes.longest_probe_ms,
             outages=all_outages,
             shutdowns=stopped,
             leader_errors=_leader_errors(events, timeline),
@@ -582,7 +590,10 @@ class EtcdSummary:
             Member(id_, names.get(id_), _days(self.covered.get(id_, []))) for id_ in self.ids
         )
         # A hint, such as a host or a file name, labels a member that has no name.
-        members = [add_hint_and_syncs(member, self.logs, self.pages) for member in bare_members]
+        members = [
+            add_hint_and_syncs(member, self.logs, self.pages, self._file_labels)
+            for member in bare_members
+        ]
         return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
 
     def _timeline(self) -> TermHistory:
@@ -625,12 +636,23 @@ class EtcdSummary:
         fsyncs = Histogram(limits_ms, tuple(map(sum, zip(*counts, strict=True))))
         return fsyncs, count / seconds if seconds else None
 
+    @cached_property
+    def _handshakes(self) -> Handshakes:
+        links = [link for page in self.pages for link in page.probes]
+        return infer_handshakes(links, self.pings_ms)
+
     def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
         """Return the round trips between members, using ping where metrics are missing."""
+        trips = self._handshakes.trips
+        if self._handshakes.may_have_tls:
+            self.notes.append(
+                "If the members use TLS, the round trips are upper bounds. For exact values, add "
+                "the output of ping."
+            )
         links_ms: dict[frozenset[str | None], float] = {}
         for page in self.pages:
             for other in page.round_trips:
-                if (probed_ms := page.round_trip_ms(other, self.pings_ms)) is not None:
+                if (probed_ms := page.round_trip_ms(other, self.pings_ms, trips)) is not None:
                     link = frozenset((page.member, other))
                     # Both ends measure the same link. Take the shorter time, because a stall at one
                     # end can only lengthen the measurement.

@@ -7,7 +7,6 @@ only when it changes its role, and only in logs in text format.
 from __future__ import annotations
 
 import math
-import os
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -16,6 +15,7 @@ from itertools import pairwise
 from operator import attrgetter
 
 from raftfast.tuning.clusters.cluster_data import Unreachable
+from raftfast.tuning.clusters.file_labels import file_labels
 from raftfast.tuning.clusters.unreachable import PeerReport, still_unreachable
 from .log import SAME_CHECK_S, HashicorpLog, ServerEvent
 
@@ -97,7 +97,9 @@ class ServerHistory:
 
 
 def server_histories(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
-    parts = [part for log in logs if log.times_s for part in _servers_in_file(log)]
+    labels = file_labels(log.source for log in logs)
+    timed = [log for log in logs if log.times_s]
+    parts = [part for log in timed for part in _servers_in_file(log, labels[log.source])]
     servers: list[ServerHistory] = []
     for part in sorted(parts, key=attrgetter("first_s")):
         if same_server := next(
@@ -117,7 +119,7 @@ def count_simultaneous(servers: Sequence[ServerHistory]) -> int:
     )
 
 
-def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
+def _servers_in_file(log: HashicorpLog, file_label: str) -> Iterator[ServerHistory]:
     by_writer = defaultdict(list)
     for event in log.events:
         by_writer[event.host, event.part].append(event._replace(host="", part=0))
@@ -127,7 +129,7 @@ def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
         if is_joined:
             first_s, last_s = events[0].at_s, events[-1].at_s
         for address, server_events in _split_by_address(events).items():
-            name = address or host or os.path.basename(log.source)
+            name = address or host or file_label
             yield ServerHistory(
                 name=name,
                 events=server_events,

@@ -8,7 +8,6 @@ An *outage* is a period without a leader, and `Spans` is a union of periods.
 from __future__ import annotations
 
 import math
-import os
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -26,6 +25,7 @@ from raftfast.tuning.clusters.cluster_data import (
     Stall,
     Unreachable,
 )
+from raftfast.tuning.clusters.file_labels import file_labels
 from raftfast.tuning.clusters.metrics.member_series import Spans
 from raftfast.tuning.clusters.outages import (
     COLLECTED_S,
@@ -241,8 +241,9 @@ def _outages(
     }
     # Without info lines, only a pause in the campaigns shows that a leader was found.
     gap_s = GAP_S if all(log.has_info for log in logs) else patience_s
+    labels = file_labels(log.source for log in logs)
     for outage in outages(signs, covered, nodes, timeout_ms, gap_s):
-        yield replace(outage, members=tuple(map(os.path.basename, outage.members)))
+        yield replace(outage, members=tuple(labels.get(name, name) for name in outage.members))
 
 
 def _logged_timeout_ms(

@@ -14,6 +14,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from raftfast.tuning.clusters.cluster_data import Histogram
+from .handshakes import WITHOUT_TLS, Probes
 
 _SERIES = re.compile(
     rb"^([a-z_]+)(?:\{(.*)\})? +([0-9.eE+-]+|\+Inf|NaN)(?: (\d+(?:\.\d+)?))?\s*(?:# .*)?$"
@@ -46,7 +47,6 @@ _PROBE_S = 15
 """The average time in seconds between two round-trip measurements. A member probes each peer twice
 every 30 seconds."""
 _PROBES_MIN = 4
-_TRIPS_PER_PROBE = 1.5
 _PING_FRACTION_MIN = 0.95  # A much shorter ping is that of a nearer member.
 _WITH_ONE_PROBE = ("2.", "3.0.", "3.1.", "3.2.")
 _WARNINGS_MAX = 3
@@ -117,23 +117,35 @@ class Cumulative:
         part = (self.total / 2 - below) / (self.counts[limit_s] - below)
         return 1000 * (low_s + part * (limit_s - low_s))
 
-    def round_trip_ms(self, pings_ms: Sequence[float]) -> float | None:
-        """Estimate the network's round trip from etcd's two probes, and from a ping that agrees.
+    def probes(self) -> Probes | None:
+        """Return the two kinds of etcd's probes, or None if the histogram shows only one.
 
-        One probe opens a new connection each time, and thus takes two round trips, or more with
-        TLS. Buckets double in size, so the two probes never share a bucket.
+        Buckets double in size, so the two probes never share a bucket.
         """
         if self.histogram() is None or self._bucket(0.25) == self._bucket(0.75):
+            return None
+        return Probes(1000 * self._mean_s, self._bucket_ms(0.25), self._bucket_ms(0.75))
+
+    def round_trip_ms(self, pings_ms: Sequence[float], trips: int = WITHOUT_TLS) -> float | None:
+        """Estimate the network's round trip from etcd's two probes, and from a ping that agrees.
+
+        One probe opens a new connection each time, and thus takes `trips` round trips.
+        """
+        probes = self.probes()
+        if probes is None:
             return self.median_ms()
-        low_ms, limit_ms = (1000 * end_s for end_s in self._bucket(0.25))
-        mean_ms = 1000 * self._mean_s
-        probed_ms = mean_ms / _TRIPS_PER_PROBE
-        if low_ms < probed_ms <= limit_ms:
+        low_ms, limit_ms = probes.plain_bucket_ms
+        probed_ms = probes.round_trip_ms(trips)
+        if probed_ms <= limit_ms and (low_ms < probed_ms or trips != WITHOUT_TLS):
             low_ms = _PING_FRACTION_MIN * probed_ms
-        else:  # Stalls or TLS have distorted the mean, so only the bucket is known.
+        else:  # Stalls or unknown handshakes have distorted the mean, so only the bucket is known.
             probed_ms = limit_ms
-            low_ms = max(low_ms, _PING_FRACTION_MIN * mean_ms / 2)
+            low_ms = max(low_ms, _PING_FRACTION_MIN * probes.round_trip_ms(trips + 1))
         return max((ms for ms in pings_ms if low_ms < ms <= probed_ms), default=probed_ms)
+
+    def _bucket_ms(self, fraction: float) -> tuple[float, float]:
+        low_s, limit_s = self._bucket(fraction)
+        return 1000 * low_s, 1000 * limit_s
 
     @property
     def _mean_s(self) -> float:
@@ -181,12 +193,21 @@ class Page:
             ids.add(self.member)
         return ids
 
-    def round_trip_ms(self, peer: str, pings_ms: Sequence[float]) -> float | None:
+    @property
+    def probes(self) -> list[Probes]:
+        """The two kinds of probes on each link that shows both."""
+        if (self.version or "").startswith(_WITH_ONE_PROBE):
+            return []
+        return list(filter(None, map(Cumulative.probes, self.round_trips.values())))
+
+    def round_trip_ms(
+        self, peer: str, pings_ms: Sequence[float], trips: int = WITHOUT_TLS
+    ) -> float | None:
         if self.round_trips[peer].sum_s == 0:  # The peer has never answered.
             return None
         if (self.version or "").startswith(_WITH_ONE_PROBE):
             return self.round_trips[peer].median_ms()
-        return self.round_trips[peer].round_trip_ms(pings_ms)
+        return self.round_trips[peer].round_trip_ms(pings_ms, trips)
 
     @property
     def has_history(self) -> bool:

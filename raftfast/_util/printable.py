@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 
-# Control characters, which could form escape sequences, and characters that change the direction of
-# text.
-_CONTROL = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
+# Control characters, which could form escape sequences, characters that change the direction of
+# text, and the surrogates that stand for the bytes of a file name that is not UTF-8.
+_CONTROL = re.compile(
+    r"[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
+)
 
 _MARKUP = re.compile(r"([\\`*_{}\[\]<|#~$]|^>|&(?=#?\w+;))")
-
-_LOGIN = re.compile(r"://[^/\s?#]*@")
 
 _WORKFLOW_COMMAND = re.compile(r"^[^\S\n]*:(?=:)|#(?=#\[)", re.MULTILINE)
 
@@ -41,8 +41,3 @@ def markdown_text(text: str) -> str:
 def as_argument(path: str) -> str:
     """Return a path in a form that cannot be mistaken for an option."""
     return f"./{path}" if path.startswith("-") else path
-
-
-def without_login(text: str) -> str:
-    """Remove the user names and passwords from URLs such as https://user:password@host."""
-    return _LOGIN.sub("://", text)

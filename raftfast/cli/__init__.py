@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import importlib
-import io
-import os
 import sys
 import warnings
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any
 
 import click
 
+from raftfast._secrets import without_secrets
 from raftfast._util.arguments import running_command
+from raftfast._util.outputs import collected_failures
 from raftfast._util.printable import in_line, without_commands
 from raftfast.errors import InputError, Notice, RaftfastError
 from raftfast.readers.reading import collecting
@@ -23,6 +23,7 @@ from .completion import complete_files
 from .invocation import TYPED
 from .messages import advise_readings, print_advice
 from .options import accept_quiet
+from .streams import configure_streams, discard_stdout
 
 _GROUPS = {
     "Sweep parameters": ("run", "sweep", "status", "top", "export", "merge"),
@@ -96,7 +97,7 @@ class _Group(click.Group):
             return super().make_context(*args, **extra)
 
     def invoke(self, ctx: click.Context) -> Any:
-        with _exit_codes():
+        with _reporting_unwritten_files(), _exit_codes():
             result = super().invoke(ctx)
             advise_readings()
             return result
@@ -124,13 +125,12 @@ def raftfast() -> None:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return its exit code, which is 141 if stdout has been closed."""
-    _configure_streams()
+    configure_streams()
     try:
         with _shown_notices(), collecting(), running_command():
             code = raftfast.main(arguments, prog_name="raftfast", standalone_mode=False)
         with _exit_codes():
-            if sys.stdout is not None:
-                sys.stdout.flush()
+            sys.stdout.flush()
     except click.UsageError as error:
         words = sys.argv[1:] if arguments is None else arguments
         code = _write_error(usage.usage_error_line(error, words), error.exit_code)
@@ -141,20 +141,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return code if isinstance(code, int) else 0
 
 
-def _configure_streams() -> None:
-    """Prevent silent partial writes to stdout, and escape characters that cannot be encoded.
-
-    With PYTHONUNBUFFERED, stdout has no buffer. If the disk is then full, the part of a write that
-    does not fit is lost without an error. A buffered stream writes the rest or raises an error.
-    """
-    if isinstance(getattr(sys.stdout, "buffer", None), io.RawIOBase):
-        sys.stdout.flush()
-        sys.stdout = open(  # noqa: SIM115 - stays open as long as the process
-            sys.stdout.fileno(), "w", encoding=sys.stdout.encoding, closefd=False
-        )
-    for stream in (sys.stdout, sys.stderr):
-        if hasattr(stream, "reconfigure"):
-            stream.reconfigure(errors="backslashreplace")
+@contextmanager
+def _reporting_unwritten_files() -> Iterator[None]:
+    """Report the files that could not be written, but keep an exit code such as a breach's."""
+    code = 0
+    with collected_failures() as failures:
+        try:
+            yield
+        except click.exceptions.Exit as exit_request:
+            code = exit_request.exit_code
+    for failure in failures:
+        code = _fail(str(failure), code or failure.exit_code)
+    if code:
+        raise click.exceptions.Exit(code)
 
 
 @contextmanager
@@ -196,10 +195,10 @@ def _exit_codes() -> Iterator[None]:
     except MemoryError:
         code = _fail("out of memory; use fewer --trials", _FAILED)
     except BrokenPipeError:
-        _discard_stdout()
+        discard_stdout()
         code = _PIPE_CLOSED
     except OSError as error:
-        _discard_stdout()
+        discard_stdout()
         where = f"{error.filename}: " if error.filename else ""
         code = _fail(f"{where}{error.strerror or error}", _FAILED)
     raise click.exceptions.Exit(code)
@@ -208,20 +207,11 @@ def _exit_codes() -> Iterator[None]:
 def _fail(message: str, code: int) -> int:
     """Write an error message to stderr and return the exit code."""
     line = f"raftfast: {without_commands(in_line(message))}"
-    if code == _INTERRUPTED and sys.stderr is not None and sys.stderr.isatty():
+    if code == _INTERRUPTED and sys.stderr.isatty():
         line = f"\n{line}"  # The terminal has just shown ^C.
     return _write_error(line, code)
 
 
 def _write_error(line: str, code: int) -> int:
-    with suppress(OSError):
-        click.echo(line, err=True)
+    click.echo(without_secrets(line), err=True)
     return code
-
-
-def _discard_stdout() -> None:
-    """Send what is still buffered for stdout to /dev/null, so that closing it cannot fail."""
-    with suppress(OSError, AttributeError, ValueError):
-        null = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(null, sys.stdout.fileno())
-        os.close(null)

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 import click
 
+from raftfast._secrets import without_secrets
 from raftfast._util.printable import in_line, without_commands
 from raftfast.readers.reading import brief_lines, merge_readings, readings
 from .invocation import kept_value
@@ -16,8 +17,8 @@ _READINGS_REPORTED = "raftfast.readings_reported"
 
 
 def print_message(first: str, *others: str) -> None:
-    """Write a message to stderr, with control characters escaped."""
-    lines = [in_line(line) for line in (f"raftfast: {first}", *others)]
+    """Write a message to stderr, with control characters escaped and without passwords."""
+    lines = [in_line(without_secrets(line)) for line in (f"raftfast: {first}", *others)]
     click.echo(without_commands("\n".join(lines)), err=True)
 
 
@@ -25,7 +26,7 @@ def print_advice(text: str) -> None:
     """Write advice to stderr, unless the command was given -q."""
     if not kept_value("quiet"):
         print_message(text)
-        given_advice().append(text)
+        given_advice().append(without_secrets(text))
 
 
 def given_advice() -> list[str]:
@@ -37,7 +38,7 @@ def given_advice() -> list[str]:
 
 def shares_terminal() -> bool:
     """Return whether advice appears on the same screen as the report."""
-    is_terminal = all(stream and stream.isatty() for stream in (sys.stdout, sys.stderr))
+    is_terminal = sys.stdout.isatty() and sys.stderr.isatty()
     return is_terminal and not kept_value("quiet")
 
 

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from raftfast._secrets import without_secrets
 from raftfast._util.interrupts import POLL_S, Background
 from raftfast._util.type_aliases import Progress
 from raftfast.comparisons.failovers import Failover, Failovers
@@ -54,7 +55,7 @@ def unmeasured_variants(systems: Mapping[str, System], method: Method) -> Varian
         variants.append(
             Failovers(
                 name=name,
-                system=title.strip(),
+                system=without_secrets(title.strip()),
                 method=method,
                 limit_s=system.limit_s,
                 probe_ms=probe_ms,

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from raftfast._util.csv_text import csv_text
 from raftfast._util.printable import in_line
+from raftfast._util.saving import is_stream, open_to_append
 from raftfast._util.type_aliases import FilePath
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.errors import InputError, RunError
@@ -37,14 +38,15 @@ def writing(
     is_new = not os.path.lexists(path)
     try:
         # Without a buffer, each row reaches the file whole, even if raftfast is killed next.
-        file = open(path, "ab", buffering=0)  # noqa: SIM115
+        file = open_to_append(path, buffering=0)
+        is_own_file = not is_stream(path)
     except OSError as error:
         problem = f"cannot be written: {error.strerror}"
         raise InputError(problem, source=str(path), key="--output") from None
 
     def record(variant: int, row: Failover) -> None:
         nonlocal start
-        if start and os.path.isfile(path):
+        if start and is_own_file:
             file.truncate(0)
         cells = ["timeout" if cell == math.inf else cell for cell in row.cells(method).values()]
         if has_names:
@@ -55,7 +57,7 @@ def writing(
             while rest:
                 rest = rest[file.write(rest) :]
         except OSError as error:
-            if os.path.isfile(path):
+            if is_own_file:
                 file.truncate(size)  # A partial row could be read as a shorter time.
             raise RunError(f"{path}: --output: cannot be written: {error.strerror}") from None
         start = ""

@@ -10,7 +10,7 @@ import numpy as np
 
 from raftfast._util import extras
 from raftfast._util.arguments import naming_arguments
-from raftfast._util.files import whole_file
+from raftfast._util.saving import whole_file
 from raftfast.errors import InputError
 from raftfast.statistics.columns import COLUMNS, TIMES, Columns
 

@@ -171,7 +171,7 @@ def test_an_exception_ends_a_run_with_one_line(
     def fail(*_: Any, **__: Any) -> None:
         raise error
 
-    monkeypatch.setattr("raftfast.cli._discard_stdout", lambda: None)
+    monkeypatch.setattr("raftfast.cli.discard_stdout", lambda: None)
     monkeypatch.setattr("raftfast.runs.api.simulate", fail)
     assert main(["run"]) == code
     out, err = capsys.readouterr()

@@ -85,7 +85,6 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     ],
 )
 @pytest.mark.follows(
-    "baseline.json",
     "raftfast init --check example.toml",
     "add --save {}",
 )

@@ -45,7 +45,6 @@ TEXTS = [
     (printable.in_line, {("a\t\n\r\x7f\x9f\u202e\u2069é",): r"a\t\n\r\x7f\x9f\u202e\u2069é"}),
     (printable.without_commands, {("a::b\n ::c",): "a::b\n :\\:c", ("a ##[b",): "a #\\#[b"}),
     (printable.markdown_text, {(" > a > &lt; & $~_ ",): r"\> a > \&lt; & \$\~\_"}),
-    (printable.without_login, {("x://a:b@c@d/e@f",): "x://d/e@f", ("x://d?e@f",): "x://d?e@f"}),
 ]  # fmt: skip
 
 

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from raftfast._secrets import public_assignment
 from raftfast._util.units import FRACTION_UNITS, TIMES_MS
 from raftfast.cli.help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
-from raftfast.cli.invocation import is_given
+from raftfast.cli.invocation import SecretOption, is_given
 from raftfast.cli.messages import print_advice, print_message
 from raftfast.cli.option_types import OUTPUT, integer_parser, lengths_ms, quantity
 from raftfast.cli.options import band_option, examples, format_option, progress_option, quiet_option
@@ -142,6 +143,8 @@ def _loss(text: str) -> float:
 @click.option(
     "-p",
     "variables",
+    cls=SecretOption,
+    redact=public_assignment,
     metavar="NAME=VALUE",
     multiple=True,
     help="Set a variable of the system file, or settle_s, limit_s, hold_ms or probe_ms. "
@@ -150,6 +153,8 @@ def _loss(text: str) -> float:
 @click.option(
     "-L",
     "vary",
+    cls=SecretOption,
+    redact=public_assignment,
     metavar="NAME=A,B,...",
     multiple=True,
     help="Measure a variant for each of these values, and compare the variants. Repeatable.",

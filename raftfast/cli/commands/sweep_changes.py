@@ -8,6 +8,7 @@ from typing import Any
 
 from raftfast._util.command_lines import command_line
 from raftfast._util.printable import as_argument
+from raftfast._util.saving import unused_name
 from raftfast._util.units import ambiguous, int_if_whole
 from raftfast.cli.invocation import is_given, repeat
 from raftfast.output.reports.descriptions import with_option
@@ -46,7 +47,7 @@ def new_sweep_advice(
             words += [option, str(value)]
     if has_samples or is_given("samples"):
         words.append("--samples")
-    words = with_option(words, "-o", _unused_name(path))
+    words = with_option(words, "-o", unused_name(path))
     return f"for a new sweep, run raftfast sweep {command_line(words)}"
 
 
@@ -106,12 +107,3 @@ def _rate(count: float, period: str) -> str:
     if ambiguous(number):  # 1.125 could mean 1125, but 1.1250 cannot.
         number += "0"
     return f"{number}/{period}"
-
-
-def _unused_name(path: str) -> str:
-    """Return the first of NAME.2.db, NAME.3.db and so on that does not exist."""
-    stem = os.path.splitext(path)[0]
-    number = 2
-    while os.path.exists(f"{stem}.{number}.db"):
-        number += 1
-    return f"{stem}.{number}.db"

@@ -32,9 +32,6 @@ class Lock:
         self._path = f"{os.path.realpath(path)}.lock"
         self._owner = os.getpid()
         self._file: int | None = None
-        folder = os.path.dirname(self._shown) or "."
-        if not os.path.isdir(folder):
-            raise InputError(f"folder {folder!r} does not exist", source=self._shown)
         until = time.monotonic() + _TIMEOUT_S
         while (file := self._take()) is None:
             if not waits or time.monotonic() > until:

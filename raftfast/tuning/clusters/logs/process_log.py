@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from itertools import islice, pairwise
 from typing import Literal, NamedTuple, cast
 
-from raftfast._util.printable import without_login
+from raftfast._secrets import without_secrets
 from raftfast._util.wording import shorten
 from .lines import LogEntry, entries, line_at, line_starts
 from .timestamps import LogClock, Time
@@ -231,7 +231,7 @@ def quote(line: bytes, start: int = 0) -> str:
     elif error := _ERROR.search(text):
         text = text[: error.start()].rstrip(b' \t:{"') + b": " + error[1]
     words = text[:_TEXT_MAX].decode(errors="replace").split()
-    return shorten(without_login(" ".join(words)), _QUOTE_MAX)
+    return shorten(without_secrets(" ".join(words)), _QUOTE_MAX)
 
 
 def parse_host(line: bytes) -> str:

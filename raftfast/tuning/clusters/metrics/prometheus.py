@@ -11,7 +11,7 @@ import ssl
 import time
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
-from raftfast._util.printable import without_login
+from raftfast._secrets import without_secrets
 from raftfast._util.wording import duration
 from raftfast.errors import InputError
 from .etcd_metrics import (
@@ -172,6 +172,15 @@ def _cluster_selectors(pages: list[Page]) -> list[str]:
     return queries or ["a label, such as ?job=NAME"]
 
 
+def public_address(address: str) -> str:
+    """Return an address that gives the same queries, except that it lacks the login."""
+    parts = urlsplit(address)
+    query = parts.query
+    if _PAGE.search(parts.path):  # A browser's address can have a token under any name.
+        query = urlencode([pair for pair in parse_qsl(query) if pair[0].lower() == _TENANT.lower()])
+    return without_secrets(parts._replace(query=query, fragment="").geturl())
+
+
 class _Prometheus:
     """A connection to a Prometheus server. It uses no proxy and follows no redirects."""
 
@@ -248,7 +257,7 @@ class _Prometheus:
                 reason += f"; if it requires a client certificate, set {_CERTIFICATE} and {_KEY}"
             raise self.error(f"cannot be queried: {reason}") from None
         if where and 300 <= status < 400:
-            target = without_login(where)
+            target = without_secrets(where)
             raise self.error(f"redirects to another address; if you trust it, use {target}")
         if status in (400, 401) and b"no org id" in text:
             raise self.error(f"requires a tenant; add ?{_TENANT}=NAME to the address")

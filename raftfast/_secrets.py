@@ -1,0 +1,43 @@
+"""Removes passwords and tokens from the text that raftfast prints or saves."""
+
+from __future__ import annotations
+
+import re
+
+HIDDEN = "***"
+
+# These patterns are compiled on first use, because most commands see no URL.
+_LOGIN = r"""(?x)
+    (?P<scheme> :// | (?<=http):/ | (?<=https):/ )  # As a path, a URL loses one slash.
+    (?: [^/\s?\#@]*                  # either a login without special characters,
+      | [^/\s:@\[]* :                # or a user
+        (?! \d+ (?: [/?\#,] | :\s ))  # without a port,
+        (?: (?!://) [^@\n] )*        # and a password that may contain spaces and slashes
+    ) @
+    (?: [^/?\#@\n]* @ )*             # The host follows the last @.
+"""
+_PARAMETER = r"""(?ix)
+    (?P<name> [?&\#;]
+        [\w.-]{0,40}
+        (?: token | secret | pass | pwd | key | auth | sig | credential | session | jwt )
+        [\w.-]{0,40} =
+    )
+    [^&\#\s'",]*? (?= [&\#\s'",] | :\s | $ )
+"""
+_SECRET_WORDS = ("token", "secret", "password")
+
+
+def without_secrets(text: str) -> str:
+    """Remove the logins from all URLs in a text, and hide parameters such as ?api_key=VALUE."""
+    if ":/" not in text:
+        return text
+    text = re.sub(_LOGIN, r"\g<scheme>", text)
+    return re.sub(_PARAMETER, rf"\g<name>{HIDDEN}", text)
+
+
+def public_assignment(text: str) -> str:
+    """Return NAME=VALUE without secrets. The whole value is one if the name says so."""
+    name, equals, _ = text.partition("=")
+    if equals and any(word in name.lower() for word in _SECRET_WORDS):
+        return f"{name}={HIDDEN}"
+    return without_secrets(text)

@@ -10,20 +10,22 @@ HIDDEN = "***"
 _LOGIN = r"""(?x)
     (?P<scheme> :// | (?<=http):/ | (?<=https):/ )  # As a path, a URL loses one slash.
     (?: [^/\s?\#@]*                  # either a login without special characters,
-      | [^/\s:@\[]* :                # or a user
+      | [^/:@\[\n]* :                # or a user
         (?! \d+ (?: [/?\#,] | :\s ))  # without a port,
         (?: (?!://) [^@\n] )*        # and a password that may contain spaces and slashes
     ) @
     (?: [^/?\#@\n]* @ )*             # The host follows the last @.
 """
 _PARAMETER = r"""(?ix)
-    (?P<name> [?&\#;]
-        [\w.-]{0,40}
-        (?: token | secret | pass | pwd | key | auth | sig | credential | session | jwt )
-        [\w.-]{0,40} =
+    (?P<name> [?&\#;] [\w.-]{0,40}?
+        (?: token | secret | pass (?: word | wd )? | pwd | key | auth (?: orization )? | bearer
+          | sig (?: nature )? | credentials? | session | jwt
+        )
+        (?: [_-]? id )? =
     )
     [^&\#\s'",]*? (?= [&\#\s'",] | :\s | $ )
 """
+_UP_TO_LAST_AT = r"(?s)://(?:(?!://).)*@"
 _SECRET_WORDS = ("token", "secret", "password")
 
 
@@ -35,9 +37,14 @@ def without_secrets(text: str) -> str:
     return re.sub(_PARAMETER, rf"\g<name>{HIDDEN}", text)
 
 
+def public_value(value: str) -> str:
+    """Like `without_secrets`, for one argument, in which a login may contain any character."""
+    return without_secrets(re.sub(_UP_TO_LAST_AT, "://", value) if "@" in value else value)
+
+
 def public_assignment(text: str) -> str:
     """Return NAME=VALUE without secrets. The whole value is one if the name says so."""
     name, equals, _ = text.partition("=")
     if equals and any(word in name.lower() for word in _SECRET_WORDS):
         return f"{name}={HIDDEN}"
-    return without_secrets(text)
+    return public_value(text)

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from itertools import accumulate
 from typing import Any, NamedTuple
 
-from raftfast._secrets import without_secrets
+from raftfast._secrets import public_value
 from raftfast.errors import InputError
 from .wording import shorten
 
@@ -76,7 +76,7 @@ def missing_item(name: object, remedy: str) -> KeyError:
 def show(value: object, width: int = 60) -> str:
     """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:
-        text = without_secrets(json.dumps(value, ensure_ascii=False, default=str))
+        text = public_value(json.dumps(value, ensure_ascii=False, default=str))
     except (TypeError, ValueError):  # Python does not print integers of over 4300 digits.
         text = (
             "of thousands of digits" if isinstance(value, int) else f"({type_description(value)})"

@@ -10,7 +10,7 @@ from typing import Any, Literal, overload
 
 import msgspec
 
-from raftfast._secrets import public_assignment
+from raftfast._secrets import public_assignment, public_value
 from raftfast._util.arguments import naming_arguments
 from raftfast._util.error_messages import reject_arguments
 from raftfast._util.outputs import declared_output
@@ -242,7 +242,7 @@ def _command(
     for name, value in variables.items():
         words += ["-p", public_assignment(f"{name}={text(value)}")]
     for name, values in vary.items():
-        words += ["-L", public_assignment(f"{name}={','.join(map(text, values))}")]
+        words += ["-L", public_value(f"{name}={','.join(map(text, values))}")]
     if servers != 3:
         words += ["--servers", str(servers)]
     return [*words, "--clusters", str(clusters)]

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from raftfast._secrets import public_assignment
+from raftfast._secrets import public_value
 from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
 from raftfast._util.units import MS_MAX
@@ -45,7 +45,7 @@ def load_variants(
     for system, *values in itertools.product(systems, *vary.values()):
         varied = dict(zip(vary, values, strict=True))
         parts = [os.fspath(system)] if len(systems) > 1 or not varied else []
-        parts += (public_assignment(f"{name}={value}") for name, value in varied.items())
+        parts += (public_value(f"{name}={value}") for name, value in varied.items())
         names.append(" ".join(parts))
         loaded.append(System.load(system, {**variables, **varied}))
     if len(set(names)) < len(names):

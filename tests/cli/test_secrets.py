@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast._secrets import without_secrets
+from raftfast._secrets import public_value, without_secrets
 from raftfast.cli import raftfast as cli
 from tests.released.record import FILES
 from tests.support.command import raftfast as run
@@ -16,7 +16,7 @@ from tests.tuning.clusters.test_prometheus import complete_response, free_port, 
 pytestmark = pytest.mark.usefixtures("in_tmp_path", "rough_rates", "short_runs")
 
 SECRETS = ("purple", "horse", "t0ken")
-LOGIN = "admin:purple horse@"
+LOGIN = "the admin:purple horse@"
 QUERY = "?access_token=t0ken"
 FILES_OF_REPORT = "--report page.html --plot plot.svg"
 
@@ -45,11 +45,20 @@ def assert_no_secret(done):
         ("http://h:9090: requires a login; use //USER:PASSWORD@HOST", None),
         ("http://h:9090/a@b and http://[::1]:1 with mine.py:Mine@1f", None),
         ("http://one,http://two?job=etcd", None),
+        ("http://h?keyspace=a&author=b", None),
+        ("http://h?bearer=a&accessToken=b", "http://h?bearer=***&accessToken=***"),
         ("C:/Users/a@b/key=1", None),
     ],
 )
 def test_only_the_secrets_are_removed(text, expected):
     assert without_secrets(text) == (expected or text)
+
+
+@pytest.mark.parametrize("login", ["my user:horse", "a:p@ss/horse", "a:2024#horse", "a:1/horse"])
+def test_the_login_of_an_argument_may_contain_any_character(login):
+    assert public_value(f"u=http://{login}@one,ws://{login}@two") == "u=http://one,ws://two"
+    for address in f"http://{login}@127.0.0.1:1", f"admin{login}@127.0.0.1:1":
+        assert_no_secret(run("tune", address, cwd="."))
 
 
 @pytest.mark.slow

@@ -153,8 +153,6 @@ def _loss(text: str) -> float:
 @click.option(
     "-L",
     "vary",
-    cls=SecretOption,
-    redact=public_assignment,
     metavar="NAME=A,B,...",
     multiple=True,
     help="Measure a variant for each of these values, and compare the variants. Repeatable.",

@@ -178,7 +178,8 @@ def public_address(address: str) -> str:
     query = parts.query
     if _PAGE.search(parts.path):  # A browser's address can have a token under any name.
         query = urlencode([pair for pair in parse_qsl(query) if pair[0].lower() == _TENANT.lower()])
-    return without_secrets(parts._replace(query=query, fragment="").geturl())
+    host = parts.netloc.rpartition("@")[2]
+    return without_secrets(parts._replace(netloc=host, query=query, fragment="").geturl())
 
 
 class _Prometheus:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -11,9 +11,11 @@ import msgspec
 
 from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
+from raftfast.errors import InputError
 from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.values.distributions import parse
 from .storage.opening import open_existing
+from .storage.store import Store
 
 
 class KeptLengths(dict[str, Any]):
@@ -60,4 +62,13 @@ def _stored_stalls(path: FilePath) -> dict[str, Any] | None:
     if store is None:
         return None
     with closing(store):
-        return store.meta.stalls()
+        return stalls_to_resume(store)
+
+
+def stalls_to_resume(store: Store) -> dict[str, Any] | None:
+    """Return the stored stalls. An outdated sweep reads its file of lengths again, if it can."""
+    stalls = store.meta.stalls()
+    if stalls and stalls["for_ms"] and store.meta.is_outdated():
+        with suppress(InputError):
+            return stalls | file_contents(stalls["for_ms"])
+    return stalls

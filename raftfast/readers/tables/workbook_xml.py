@@ -13,6 +13,8 @@ OPEN_DOCUMENT_CONTENT = "content.xml"
 # Matches the address of an Excel cell that has a child element. Parsing the XML instead would take
 # longer than the library needs to read the whole sheet.
 _FILLED_CELL = re.compile(rb"""<(?:\w+:)?c\s[^<>]*?\br=["']([A-Z]+)(\d+)[^<>]*(?<!/)>\s*<\w""")
+_CELL_WITHOUT_ADDRESS = re.compile(rb"<(?:\w+:)?c(?:>|\s(?![^<>]*\br=))")
+_COLUMN = re.compile(r"[A-Z]{1,3}")
 _LETTERS = 26
 
 
@@ -31,10 +33,20 @@ def sheet_sizes(archive: ZipFile) -> Iterator[SheetSize]:
         yield from map(_open_document_size, tables)
         return
     for name in archive.namelist():
-        cells = _FILLED_CELL.findall(archive.read(name))
-        columns = {column_index(letters.decode()) for letters in {cell[0] for cell in cells}}
-        rows = {int(row) for _, row in cells}
-        yield SheetSize(_span(rows) * _span(columns))
+        if name.lower().endswith(".xml"):
+            yield _excel_size(archive.read(name))
+
+
+def _excel_size(part: bytes) -> SheetSize:
+    if _CELL_WITHOUT_ADDRESS.search(part):
+        places = [(row, column) for row, column, cell in excel_cells(fromstring(part)) if len(cell)]
+        rows = {row for row, _ in places}
+        columns = {column for _, column in places}
+    else:
+        addresses = _FILLED_CELL.findall(part)
+        rows = {int(row) for _, row in addresses}
+        columns = {column_index(name.decode()) for name in {name for name, _ in addresses}}
+    return SheetSize(_span(rows) * _span(columns))
 
 
 def _open_document_size(table: Element) -> SheetSize:
@@ -57,6 +69,18 @@ def _text_length(cell: Element) -> int:
 
 def _span(indices: set[int]) -> int:
     return max(indices) - min(indices) + 1 if indices else 0
+
+
+def excel_cells(sheet: Element) -> Iterator[tuple[int, int, Element]]:
+    """Yield each cell with its row and column. A row or cell without an address is the next one."""
+    row = -1
+    for cells in sheet.iterfind(".//{*}row"):
+        row = int(cells.attrib["r"]) - 1 if "r" in cells.attrib else row + 1
+        column = -1
+        for cell in cells:
+            letters = _COLUMN.match(cell.get("r", "").upper())
+            column = column_index(letters[0]) if letters else column + 1
+            yield row, column, cell
 
 
 def column_index(letters: str) -> int:

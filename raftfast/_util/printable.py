@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import re
 
-# Control characters, which could form escape sequences, characters that change the direction of
-# text, and the surrogates that stand for the bytes of a file name that is not UTF-8.
-_CONTROL = re.compile(
-    r"[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
-)
+# Control characters, which could form escape sequences, and characters that change the direction of
+# text.
+_CONTROL = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
 
 _MARKUP = re.compile(r"([\\`*_{}\[\]<|#~$]|^>|&(?=#?\w+;))")
 
@@ -22,6 +20,8 @@ def without_commands(text: str) -> str:
 
 def printable(text: str) -> str:
     """Return the text with all control characters escaped except newlines."""
+    # Surrogates stand for the bytes of a file name that is not UTF-8, and cannot be written.
+    text = text.encode(errors="backslashreplace").decode()
     return _CONTROL.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 

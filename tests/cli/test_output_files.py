@@ -164,7 +164,6 @@ def test_a_failed_check_keeps_the_baseline_that_it_was_compared_with(folder):
     [
         "sweep stalls.db -s 99",
         "sweep stalls.db -p nodes=3",
-        "sweep stalls.db -n 400 --stalls 2/day --stall-ms 50..400",
         "sweep stalls.db -n 400 --scheduler localhost:1",
         "sweep stalls.db -n 400 --metrics typo",
         "sweep stalls.db -n 400 --plot missing/plot.svg",

@@ -59,7 +59,7 @@ def test_a_wrong_file_is_rejected(tmp_path, keys, variables, said):
         ("-p habit=a -L habit=a,b", "both set and varied"),
         ("-p habit", "must be NAME=VALUE"),
         ("-o fake.toml", "would overwrite"),
-        ("-o no/t.csv", "cannot be written"),
+        ("-o no/t.csv", "its directory does not exist"),
         ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
         ("--loss much", "must be a fraction"),
         ("--strict", "needs --check"),

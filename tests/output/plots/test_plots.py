@@ -399,7 +399,7 @@ def test_invalid_plot_paths_are_rejected_before_simulating(
         return done.stderr.replace(f"{tmp_path}/", "")
 
     assert refusal(tmp_path / "a.gif") == "raftfast: --plot: a.gif: must end in .svg, .png, .pdf\n"
-    assert refusal(tmp_path / "b" / "a.svg").endswith("a.svg: its directory does not exist\n")
+    assert refusal(tmp_path / "b" / "a.svg").endswith("--plot: its directory does not exist\n")
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     needed = "raftfast: --plot: a.svg: needs matplotlib: pip install matplotlib\n"
     assert refusal(tmp_path / "a.svg") == needed

@@ -240,7 +240,8 @@ def test_a_huge_cluster_gets_few_further_elections(nodes, expected, monkeypatch)
     ],
 )
 def test_elections_that_end_with_another_leader_breach_nothing(preset, nodes, links):
-    keys = {"nodes": nodes, "trials": 50, "network.link": links}
+    # With thin streams, so much loss would also keep the next leader from lasting.
+    keys = {"nodes": nodes, "trials": 50, "network.link": links, "thin_streams": False}
     assert raftfast.check(preset, thresholds="needless_per_month <= 100", **keys).exit_code == 0
 
 

@@ -104,10 +104,7 @@ def test_the_help_of_every_command_fits_the_terminal(width, monkeypatch) -> None
 
 def test_help_says_how_similar_scenarios_differ() -> None:
     words = " ".join(raftfast("run", "--help").stdout.split())
-    assert (
-        "Every 10 units, one server goes down for 3 units; the leader hands over and goes last"
-        in words
-    )
+    assert "The leader goes last, and hands over first if node.hands_over is true." in words
     assert "for 0.2 units on average. No server crashes." in words
 
 

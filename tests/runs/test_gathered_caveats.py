@@ -48,7 +48,7 @@ KINDS = [
 ]
 BY_CONDITION = {
     "logs differ": ("nats", {"log": [2, 2, 2, 2, 1]}, {}),
-    "all servers start": ("etcd-3.5", {"kind": "cold-start"}, {}),
+    "all servers start": ("redpanda", {"kind": "cold-start"}, {}),
     "links are cut": ("nats", event("isolate"), event("pause")),
     "servers stall or are cut off": ("ratis", event("pause"), event("crash")),
     "many messages are lost": ("nomad", {"loss": 0.11}, {"loss": 0.1}),

@@ -253,7 +253,6 @@ def test_every_preset_has_a_group_and_known_conditions(name):
     ("line", "text"),
     [
         ("run --preset nats -p cluster.log=distinct", "campaigns within 800 ms"),
-        ("run --preset k3s -p scenario.kind=cold-start", "skips all but two ticks"),
         ("run --preset rabbitmq-ra --scenario rejoin", "takes seconds to notice"),
         ("compare ratis jraft --scenario rejoin -p stop.duration_ms=20s", "campaign for 10 s"),
         ("sweep --preset nats -L cluster.log=equal,distinct", "campaigns within 800 ms"),
@@ -308,3 +307,13 @@ def test_the_preset_reproduces_the_medians_of_figure_16():
     for line, median_ms in real_ms.items():
         simulated = np.median(simulated_ms(line, 200 if line == "150-150" else 3000))
         assert simulated == pytest.approx(median_ms, rel=tolerances.get(line, 0.05)), line
+
+
+def test_a_failover_of_redis_includes_its_node_timeout():
+    assert raftfast.run("redis-cluster", trials=50).samples["election_ms"].min() > 15_000
+
+
+@pytest.mark.parametrize("name", ["vault", "openbao"])
+def test_a_single_server_does_not_lengthen_its_first_timeout(name):
+    start = raftfast.run(name, trials=200, nodes=1, kind="cold-start")
+    assert start["election_ms.mean"] == pytest.approx(7500, rel=0.05)

@@ -53,7 +53,7 @@ class Election(Faults):
         if kind == "cold-start":
             self.rank()
             for server in self.servers.values():
-                self.boot_timer(server)
+                self.boot_timer(server, is_cold_start=True)
         else:
             self.begin_with_leader(crashed=kind == "leader-crash")
         self.plan()

@@ -15,6 +15,7 @@ END, DELIVERY, TIMER = 0, 1, 2
 FIRST_RETRY = 213 * NS
 LONGEST_RETRY = 120_000 * NS
 BACKLOG = 5000 * NS
+IDLE_HEARTBEAT = 5000 * NS / 3
 
 
 @dataclass
@@ -27,11 +28,17 @@ class Connection:
     failing_since: int = 0
     retry: int = 0
     again: int = 0
-    # Whether a first attempt with a single message has failed, which does not count.
+    # Whether a second message was lost before the first attempt, which is then no probe.
+    has_several: bool = False
+    # Whether an attempt has failed. A probe, the first attempt for a single message, is free.
     probed: bool = False
     # Whether another attempt has failed, so that new messages wait for the next one.
     stuck: bool = False
     closed: bool = False
+    # Whether it began with the random loss of a heartbeat, so that every packet can be lost.
+    thin: bool = False
+    # Whether its messages have arrived, but it waits until `again` for their acknowledgement.
+    held: bool = False
 
 
 class Network:
@@ -50,6 +57,10 @@ class Network:
         self.slowed: dict[tuple[int, int], int] = {}
         self.servers = make_servers(model, rng)
         self.connections: dict[tuple[int, int], Connection] = {}
+        # By link: when its current cut began, unless the sender has crashed since.
+        self.cut_at: dict[tuple[int, int], int] = {}
+        # By link: by how much TCP overestimates the round trip, and since when.
+        self.excess: dict[tuple[int, int], tuple[int, int]] = {}
         # By (server, other): when the other last sent something that the server hears.
         self.heard: dict[tuple[int, int], int] = {}
 
@@ -83,6 +94,11 @@ class Network:
             self.heard[sender, to] = self.now
         return idle
 
+    def block(self, link: tuple[int, int], token: int) -> None:
+        if not self.blocks.get(link):
+            self.cut_at[link] = self.now
+        self.blocks.setdefault(link, set()).add(token)
+
     def gets_through(self, sender: int, to: int) -> bool:
         lost = self.rng.random() < self.model.links[sender, to].loss
         return not lost and to in self.servers and not self.blocks.get((sender, to))
@@ -112,21 +128,57 @@ class Network:
             self.lost += 1
             return
         connection.waiting.append(message)
+        if connection.held:
+            return
         if connection.stuck:
             self.drop_repeats(connection)
-            return
-        if self.gets_through(sender, to):
+        elif connection.thin:
+            if not self.repair(sender, to, connection, has_new_data=True):
+                connection.stuck = True  # Two lost packets fill the window.
+        elif self.gets_through(sender, to):
             self.flush(sender, to, connection)
         elif connection.closed:
             connection.waiting.clear()
             self.lost += 1
-        elif len(connection.waiting) == 1:
-            links = self.model.links
-            round_trip = links[sender, to].latency(self.rng) + links[to, sender].latency(self.rng)
-            connection.retry = FIRST_RETRY + round_trip
-            connection.failing_since = self.now
-            again = self.now + connection.retry
-            self.at(again, DELIVERY, self.send_again, sender, to, connection.epoch)
+        elif not connection.retry:
+            self.begin_to_fail(sender, to, connection)
+        else:
+            connection.has_several = True
+
+    def begin_to_fail(self, sender: int, to: int, connection: Connection) -> None:
+        links = self.model.links
+        link = sender, to
+        round_trip = links[link].latency(self.rng) + links[to, sender].latency(self.rng)
+        is_cut = bool(self.blocks.get(link))
+        is_heartbeat = "append" in connection.waiting[0].kind
+        is_random = not is_cut and links[link].loss < 1
+        connection.thin = self.model.thin_streams and is_heartbeat and is_random
+        connection.failing_since = self.now
+        if is_cut and link in self.cut_at and "idle-heartbeats" in self.model.protocol["quirks"]:
+            first = self.cut_at[link] + int(self.rng.random() * IDLE_HEARTBEAT)
+            connection.failing_since = min(first, self.now)
+        excess = self.excess_of(link)
+        connection.retry = excess + max(FIRST_RETRY, 8 * excess) + round_trip
+        connection.again = connection.failing_since + connection.retry
+        # The stream's own heartbeat may have failed several times by now.
+        while connection.again <= self.now:
+            if not self.fail_attempt(sender, to, connection, connection.again):
+                return
+        connection.has_several = connection.failing_since < self.now
+        self.plan_attempt(sender, to, connection)
+
+    def excess_of(self, link: tuple[int, int]) -> int:
+        """Each acknowledged heartbeat has removed an eighth of the excess."""
+        excess, since = self.excess.get(link, (0, self.now))
+        heartbeats = max(0, self.now - since) // self.model.heartbeat
+        excess = int(excess * (7 / 8) ** heartbeats)
+        self.excess[link] = excess, since + heartbeats * self.model.heartbeat
+        return excess
+
+    def plan_attempt(self, sender: int, to: int, connection: Connection) -> None:
+        """Schedule the next attempt, which voids any other."""
+        connection.epoch += 1
+        self.at(connection.again, DELIVERY, self.send_again, sender, to, connection.epoch)
 
     def flush(self, sender: int, to: int, connection: Connection) -> None:
         """A message got through, and all that were lost before arrive with it."""
@@ -137,25 +189,85 @@ class Network:
         connection = self.connections[sender, to]
         if connection.epoch != epoch:
             return
-        if self.gets_through(sender, to):
+        if connection.held:
+            self.end_hold(sender, to, connection)
+            return
+        if connection.thin:
+            # With two lost packets, the first attempt is a probe with new data.
+            has_new_data = connection.stuck and not connection.probed
+            if self.repair(sender, to, connection, has_new_data) or connection.epoch != epoch:
+                return
+        elif self.gets_through(sender, to):
             self.flush(sender, to, connection)
             return
+        if self.fail_attempt(sender, to, connection, self.now):
+            self.drop_repeats(connection)
+            self.plan_attempt(sender, to, connection)
+
+    def fail_attempt(self, sender: int, to: int, connection: Connection, now: int) -> bool:
+        """Count a failed attempt at `now`, and return whether the connection stays open."""
         last = connection.failing_since + self.model.give_up
-        if self.now >= last:
+        if now >= last:
             self.lost += len(connection.waiting)
-            self.connections[sender, to] = Connection(epoch=epoch + 1, closed=True)
-            return
+            self.connections[sender, to] = Connection(epoch=connection.epoch + 1, closed=True)
+            self.excess.pop((sender, to), None)
+            return False
         # Entries are sent one at a time, so the first attempt is a probe if clients write.
-        is_probe = len(connection.waiting) == 1 or self.model.writes > 0
-        if is_probe and not connection.probed and not connection.stuck:
-            connection.probed = True
-            connection.stuck = self.model.writes > 0
+        is_probe = not connection.has_several or self.model.writes > 0
+        if is_probe and not connection.probed:
+            connection.stuck |= self.model.writes > 0
         else:
             connection.stuck = True
             connection.retry = min(2 * connection.retry, LONGEST_RETRY)
-        connection.again = min(self.now + connection.retry, last)
-        self.drop_repeats(connection)
-        self.at(connection.again, DELIVERY, self.send_again, sender, to, epoch)
+        connection.probed = True
+        connection.again = min(now + connection.retry, last)
+        return True
+
+    def repair(self, sender: int, to: int, connection: Connection, has_new_data: bool) -> bool:
+        """Send a packet on a thin connection, and return whether the waiting messages arrive."""
+        if not self.gets_through(sender, to):
+            return False
+        wait = connection.retry
+        if has_new_data:
+            if not self.gets_through(sender, to):  # the acknowledgement that reports the gap
+                return False
+            if not self.gets_through(sender, to):  # the retransmission
+                connection.probed = connection.stuck = True
+                connection.again = self.now + wait
+                self.plan_attempt(sender, to, connection)
+                return False
+        elif connection.probed:
+            wait *= 2
+        self.flush(sender, to, connection)
+        late = 0
+        is_acknowledged = self.gets_through(sender, to)
+        while not is_acknowledged and late < self.model.give_up:
+            late += wait
+            wait *= 2
+            is_acknowledged = self.gets_through(sender, to) and self.gets_through(sender, to)
+        excess, since = self.excess.get((sender, to), (0, self.now))
+        if late:
+            excess = excess + (late - excess) // 8 if late < self.model.give_up else 0
+            held = self.connections[sender, to]
+            held.held = True
+            held.again = self.now + min(late, self.model.give_up)
+            self.plan_attempt(sender, to, held)
+        self.excess[sender, to] = excess, self.now + late if late or connection.stuck else since
+        return True
+
+    def end_hold(self, sender: int, to: int, connection: Connection) -> None:
+        """The acknowledgement has come. If the next message is lost, the others follow singly."""
+        fresh = self.connections[sender, to] = Connection(epoch=connection.epoch + 1)
+        if not connection.waiting:
+            return
+        if self.gets_through(sender, to):
+            self.travel(sender, to, connection.waiting)
+            return
+        first, *others = connection.waiting
+        fresh.waiting.append(first)
+        self.begin_to_fail(sender, to, fresh)
+        for message in others:
+            self.send_by_tcp(sender, to, message)
 
     def drop_repeats(self, connection: Connection) -> None:
         """Of equal messages in a row, only the first waits for a late attempt."""

@@ -12,6 +12,8 @@ from .scenarios import CONTESTED, CRASH, DISTINCT, SLOW, Tables, lasting
 # The heartbeat interval is rounded up to two ticks.
 TICKS = {"election_ms": [80, 160], "tick_ms": 20, "heartbeat_ms": 30}
 TCP = {**SLOW, "transport": "tcp"}
+ETCD = {"election_ms": [1000, 2000], "tick_ms": 100, "heartbeat_ms": 100}
+PROTECTED = {"pre_vote": "on", "check_quorum": "periodic", "sticky": "min"}
 
 
 def _writing(per_s: float, *events: Tables) -> Tables:
@@ -69,6 +71,30 @@ SYSTEMS: dict[str, tuple[int, Tables]] = {
     "TCP, clients write": (
         80, {"timeouts": CONTESTED, "network": {**TCP, "loss": 0.3}, "stop": lasting(1000),
              "scenario": _writing(50, _event("isolate", at_ms=100, who="leader", for_ms=300))},
+    ),
+    "TCP, loss, no thin streams": _steady(
+        80, _again("crash", 300, 60), network={**TCP, "loss": 0.3, "thin_streams": False}, ms=1500
+    ),
+    "TCP, thin streams": _steady(
+        200, timeouts=ETCD, protocol=PROTECTED, network={**TCP, "loss": 0.2}, ms=30_000,
+        cluster={"nodes": 3},
+    ),
+    "TCP, thin streams, clients write, a disk hangs": (
+        150, {"timeouts": ETCD, "protocol": PROTECTED, "cluster": {"nodes": 3},
+              "network": {**TCP, "loss": 0.15}, "stop": lasting(20_000),
+              "node": {"writes_block": "sending"},
+              "scenario": _writing(5, _event("disk-stall", every_ms=4000, who="random",
+                                             for_ms={"uniform": [200, 2000]}))},
+    ),
+    "TCP, idle heartbeats": _steady(
+        300, _event("partition", at_ms=100, groups=[[0], [1]], for_ms={"uniform": [1000, 9000]}),
+        timeouts=ETCD, protocol={**PROTECTED, "quirks": ["idle-heartbeats"]}, ms=20_000,
+        network={**TCP, "connection_timeout_ms": 300_000}, cluster={"nodes": 3},
+    ),
+    "TCP, a quick start, and a restart": (
+        400, {"timeouts": ETCD, "protocol": {"quirks": ["quick-start"]}, "network": TCP,
+              "cluster": {"nodes": 3}, "stop": lasting(3000),
+              "scenario": {"event": [_event("crash", at_ms=1000, who=[0, 1, 2], for_ms=100)]}},
     ),
     # Connections close after 5 s.
     "TCP, a long partition": _steady(

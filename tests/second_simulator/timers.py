@@ -122,7 +122,7 @@ class Timers(World):
 
     # -- the election timer ----------------------------------------------------------------------
 
-    def boot_timer(self, server: Server) -> None:
+    def boot_timer(self, server: Server, is_cold_start: bool = False) -> None:
         """Start the timer of a server that boots; a free-running one is in its stationary state."""
         of = self.model.timeouts
         server.contact = server.heard = self.now
@@ -135,7 +135,11 @@ class Timers(World):
             # A random part of a jitter window is over.
             window = round((server.ranges.high - server.ranges.low) * NS)
             server.drawn_at -= int(self.rng.random() * window)
-        self.run_timer(server, self.counted(server, of["fast_forward_ms"]))
+        skipped_ms = of["fast_forward_ms"]
+        is_quick = is_cold_start and "quick-start" in self.model.protocol["quirks"]
+        if is_quick and self.model.tcp and len(self.servers) >= 3:
+            skipped_ms = pair(of["election_ms"])[0] - 2 * of["tick_ms"]
+        self.run_timer(server, self.counted(server, skipped_ms))
 
     def join_timer(self, server: Server) -> None:
         """Start the timer of a follower that has been running and now hears its leader."""

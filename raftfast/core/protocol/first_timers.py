@@ -19,12 +19,17 @@ class FirstTimers:
         starts_by_clock: Whether `start_special` only needs to draw a timeout and consult the clock.
     """
 
-    def __init__(self, free_running: FreeRunning, options: TimersConfig) -> None:
+    def __init__(
+        self, free_running: FreeRunning, options: TimersConfig, has_connections: bool
+    ) -> None:
         self.free_running = free_running
         self.timeouts = self.free_running.timeouts
         self.clock = self.timeouts.clock
         self.rng = self.clock.rng
         self.fast_forward = options.fast_forward
+        if options.is_quick_start and not has_connections:
+            self.fast_forward = 0
+        self.restart_fast_forward = 0 if options.is_quick_start else self.fast_forward
         self.has_first_ranges = len(options.first_ranges) > 0
         self.first_low = integers(options.first_ranges[0::2])
         self.first_high = integers(options.first_ranges[1::2])
@@ -62,14 +67,14 @@ class FirstTimers:
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
         self.timeouts.draw_pending[server] = True
         if unlikely(not self.fast_start):
-            at = self.start_special(server, now, boots)
+            at = self.start_special(server, now, boots, self.fast_forward)
         else:
             at = now + self.timeouts.draw(server)
         self.timeouts.due[server] = at
         self.timeouts.start_number[server] = server
         return at
 
-    def start_special(self, server: int, now: int, boots: bool) -> int:
+    def start_special(self, server: int, now: int, boots: bool, fast_forward: int) -> int:
         """Return when the server's first timer is due. Used unless `fast_start` is set.
 
         On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
@@ -121,8 +126,8 @@ class FirstTimers:
             if not boots:
                 return self.start_midway(server, now, draws)
 
-        if boots and self.fast_forward > 0:
-            timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
+        if boots and fast_forward > 0:
+            timeout = timeout - fast_forward if timeout > fast_forward else 1
         return max(0, self.clock.expiry_seen_at(server, timeout, False, now))
 
     def start_slowly(self, server: int, now: int, draws: int) -> int:
@@ -150,7 +155,7 @@ class FirstTimers:
         """Start the timer of a server that restarts after a crash."""
         self.timeouts.forget_suspended(server)
         self.timeouts.request_draw(server, False)
-        at = self.start_special(server, now, True)
+        at = self.start_special(server, now, True, self.restart_fast_forward)
         self.timeouts.set_due(server, at if at > now else now)
 
     def start_leader(self, server: int, at: int) -> None:

@@ -42,14 +42,14 @@ class Partitions:
                 self.groups[start + i] = 1
                 missing -= 1
 
-    def cut(self, start: int, server: int, group: int, number: int, by: int) -> None:
+    def cut(self, start: int, server: int, group: int, number: int, by: int, now: int) -> None:
         """Hold all links between different groups if `by` is 1, or release them if it is -1."""
         for i in range(self.nodes):
             server_group = group if i == server else self.groups[start + i]
             for j in range(self.nodes):
                 other = group if j == server else self.groups[start + j]
                 if server_group != other:
-                    self.holds.cut(i, j, number, by)
+                    self.holds.cut(i, j, number, by, now)
 
     def trace(self, start: int, server: int, group: int, now: int) -> None:
         """Record each server's group in this partition, and its side under all current cuts."""

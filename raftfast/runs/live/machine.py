@@ -216,7 +216,7 @@ class Raft:
         self._timeouts.clear(0)
         self._raft.set_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
         self._raft.set_log(self._server, length)
-        first = classes.FirstTimers(classes.FreeRunning(self._timeouts, options), options)
+        first = classes.FirstTimers(classes.FreeRunning(self._timeouts, options), options, False)
         first.start(self._server, self._now_ns, 1)
         self._role = Role.FOLLOWER
 

@@ -27,7 +27,14 @@ CLUSTER_KEYS = tuple(
     f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")
 )
 """The cluster keys that the result of `tables` depends on."""
+HANDS_OVER = "node.hands_over"
+_UPGRADE = "rolling-upgrade"
 
+_HANDOVERS = {
+    True: "and hands over first",
+    False: "and does not hand over",
+    None: f"and hands over first if {HANDS_OVER} is true",
+}
 _UNITS = re.compile(r"\{([\d.]+)\}")
 
 
@@ -36,10 +43,13 @@ def names() -> list[str]:
     return sorted(BUILTIN)
 
 
-def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
+def describe(
+    name: str, unit_ms: float | None = None, place: str = "", hands_over: bool | None = None
+) -> str:
     """Return the description of a built-in scenario, in seconds if the unit is known.
 
-    `place` is the location that site-loss takes down, if network.places is set.
+    `place` is the location that site-loss takes down, if network.places is set. `hands_over` is
+    the value of that key, or None if the cluster is not known.
     """
 
     def time(units: re.Match[str]) -> str:
@@ -49,6 +59,7 @@ def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
 
     function = _place_loss if place else BUILTIN[name]
     template = " ".join((function.__doc__ or "").split())
+    template = template.replace("{handover}", _HANDOVERS[hands_over])
     return _UNITS.sub(time, template).replace("{place}", place)
 
 
@@ -73,7 +84,9 @@ def check_name(name: str) -> None:
         raise origin.wrong(name, f"unknown scenario; {suggestion}scenarios: {', '.join(names())}")
 
 
-def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = ()) -> Tables:
+def tables(
+    name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = (), hands_over: bool = True
+) -> Tables:
     """Return the TOML tables that apply a built-in scenario to a cluster in the given `places`.
 
     Raises InputError if the name is unknown or the cluster has too few servers.
@@ -86,6 +99,8 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
     unit_ms = min(unit_ms, MS_MAX / 1000.0)
     if name == sites.SITE_LOSS and places:
         return _place_loss(cluster, sites.server_places(places, cluster.nodes), unit_ms)
+    if name == _UPGRADE:
+        return _rolling_upgrade(cluster, unit_ms, hands_over)
     return BUILTIN[name](cluster, unit_ms)
 
 
@@ -171,13 +186,13 @@ def _flaky_link(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _rejoin(cluster: Cluster, unit_ms: float) -> Tables:
-    """The last server is isolated for {20}, then reconnects."""
-    isolated = [cluster.nodes - 1]
-    return _steady(60 * unit_ms, _partition(isolated, 5 * unit_ms, 20 * unit_ms))
+    """A follower is isolated for {20}, then reconnects."""
+    cut = {"do": "isolate", "who": "follower", "at_ms": 5 * unit_ms, "for_ms": 20 * unit_ms}
+    return _steady(60 * unit_ms, cut)
 
 
-def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
-    """Every {10}, one server goes down for {3}; the leader hands over and goes last."""
+def _rolling_upgrade(cluster: Cluster, unit_ms: float, hands_over: bool = True) -> Tables:
+    """Every {10}, one server goes down for {3}. The leader goes last, {handover}."""
     spacing_ms = _spacing_ms(cluster, unit_ms)
     leader = _leader(cluster, max)
     eligible = set(cluster.running) - set(cluster.witnesses) - set(cluster.learners)
@@ -185,7 +200,8 @@ def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
     at_ms = (cluster.nodes - 0.1) * spacing_ms
     transfer = {"do": "transfer", "who": "leader", "to": successor, "at_ms": at_ms}
     order = sorted(range(cluster.nodes), key=lambda server: server == leader)
-    return {**_restarts_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
+    transfers = [transfer] if hands_over else []
+    return {**_restarts_in_turn(order, spacing_ms, *transfers), "cluster": {"leader": leader}}
 
 
 def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:

@@ -21,6 +21,7 @@ class TimedFault(NamedTuple):
         is_stated: Whether the user chose the unit.
         overridden: The keys of the built-in scenario that explicit keys have changed.
         place: The place whose servers site-loss takes down, or "".
+        hands_over: Whether rolling-upgrade lets the leader hand over.
     """
 
     name: str
@@ -28,6 +29,7 @@ class TimedFault(NamedTuple):
     is_stated: bool
     overridden: tuple[str, ...]
     place: str = ""
+    hands_over: bool = True
 
 
 def fault_of(scenario: Scenario) -> TimedFault | None:
@@ -43,6 +45,7 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
                 is_stated=is_stated,
                 overridden=changed,
                 place=scenario._lost_place,
+                hands_over=scenario.node.hands_over,
             )
     return None
 

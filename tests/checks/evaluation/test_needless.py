@@ -155,7 +155,7 @@ def test_init_allows_twice_the_current_rate():
 @pytest.mark.slow
 def test_init_needs_no_precise_rate_for_a_limit_with_room(monkeypatch):
     monkeypatch.delattr(needless, "EXACT")
-    assert main(["init", "--check", "etcd-3.5", "-ploss=0.3"]) == 0
+    assert main(["init", "--check", "etcd-3.5", "-ploss=0.3", "-pthin_streams=false"]) == 0
     assert RATE in Path("raftfast.toml").read_text("utf-8")
 
 

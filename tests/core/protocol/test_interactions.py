@@ -215,8 +215,9 @@ def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:
 
     rows = re.findall(r"^ *(\S+) .* (\w+) +(\w+)\.txt$", raft.__doc__, re.MULTILINE)
     # The state machine has no timers; see test_voting.py.
-    of_timers = {"leader-keeps-timer", "restart-on-new-term"}
-    assert {*get_args(Quirk)} - of_timers < {option for option, *_ in rows}
+    of_timers = {"leader-keeps-timer", "restart-on-new-term", "two-timers", "quick-start"}
+    of_network = {"idle-heartbeats"}
+    assert {*get_args(Quirk)} - of_timers - of_network < {option for option, *_ in rows}
     scripts = {path.stem: path.read_text("utf-8") for path in SCRIPTS}
     for option, method, script in rows:
         assert hasattr(raft.RaftServers, method) and option.removesuffix("_ms") in scripts[script]

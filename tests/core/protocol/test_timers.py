@@ -95,7 +95,7 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     no_strategy = classes.CustomTimeouts(raft, StrategyConfig(), 0)
     timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, no_strategy)
     timer.clear(0)
-    classes.FirstTimers(classes.FreeRunning(timer, options), options).start(0, 0, 1)
+    classes.FirstTimers(classes.FreeRunning(timer, options), options, False).start(0, 0, 1)
     waits = []
     for now in range(0, 10_000 * ms, 50 * ms):
         timer.apply(0, constants.ON_CONTACT, now)

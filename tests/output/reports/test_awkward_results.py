@@ -350,9 +350,9 @@ def test_a_few_trials_come_with_a_note(line):
     assert ["can miss rare outcomes" in text for text in outputs] == [True, False]
 
 
-def test_a_cold_start_is_not_presented_as_a_faster_failover():
+def test_a_comparison_has_the_note_of_each_preset():
     text = checked_text(raftfast.compare("etcd", "mongodb", "redis-cluster", n=100))
-    assert "redis-cluster: These times begin" in text and "mongodb: If clients" in text
+    assert "redis-cluster: Real failovers" in text and "mongodb: If clients" in text
     assert "changes" not in text
 
 

@@ -89,7 +89,8 @@ def test_long_timeouts_are_harmless_only_if_they_are_proven(strategy, is_harmles
     ("keys", "causes"),
     [
         ({"loss": 0.2}, ()),
-        ({"loss": 0.2, "transport": "tcp"}, ("message loss",)),
+        ({"loss": 0.2, "transport": "tcp"}, ()),  # The estimate forces the silences.
+        ({"loss": 0.2, "transport": "tcp", "thin_streams": False}, ("message loss",)),
         ({"link": [{"from": 0, "to": 1, "loss": 0.9}]}, ("message loss",)),
         ({"election": (150, 300), **DISK, "writes_block": "nothing"}, ()),
         ({"election": (600, 900), **DISK, "heartbeat": 500}, ("slow disk writes",)),

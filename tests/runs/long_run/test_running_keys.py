@@ -24,6 +24,7 @@ PLAIN = {}
 NARROW = {"election_ms": [150, 160], "latency_ms": {"uniform": [8, 12]}}
 KEPT = {**NARROW, "restart_on": ["contact"]}
 LOSSY = {"election_ms": [300, 400], "heartbeat_ms": 20, "loss": 0.2, "nodes": 3}
+SLOW_LOSSY = {"loss": 0.1, "election_ms": [2000, 2200], "thin_streams": False}
 STALE = {"cluster.log": [2, 2, 2, 1, 1]}
 TICKS = {"election_ms": [150, 250], "tick_ms": 50, "heartbeat_ms": 50}
 DISK = {"persist_ms": 30, "election_ms": [300, 400]}
@@ -83,7 +84,7 @@ FOLLOWED = [
     ("network.loss", {**LOSSY, "loss": 0}, 0.2),
     ("network.duplicate", LOSSY, 1),
     ("network.ordered", {"latency_ms": {"exponential": 15}, "election_ms": [300, 400]}, True),
-    ("network.transport", {**LOSSY, "loss": 0.1, "election_ms": [2000, 2200]}, "tcp"),
+    ("network.transport", {**LOSSY, **SLOW_LOSSY}, "tcp"),
     ("network.overhead_ms", PLAIN, 10),
     ("network.idle_timeout_ms", PLAIN, 1000),
     ("network.matrix_ms", {"nodes": 3}, FAR),
@@ -125,6 +126,7 @@ WITHOUT_EFFECT = {
         "protocol.catch_up_ms",
         "node.persist.lead",
         "node.writes_block",
+        "network.thin_streams",
     ],
     "It concerns links that are cut.": ["network.connection_timeout_ms"],
     "Leases follow the elections.": [key for key in schema.KEYS if key.startswith("clients.")],
@@ -137,6 +139,7 @@ IGNORED = {
     "scenario.kind": "The cluster always has a leader when a fault begins.",
     "scenario.event": "The crashes and stalls replace the events.",
     "scenario.time_unit_ms": "It only stretches the events of a built-in scenario.",
+    "node.hands_over": "It only changes the events of a built-in scenario.",
     "stop.on": "A failover ends with the election of a leader that lasts.",
     "stop.stable_ms": "It belongs to a stop rule.",
     "stop.duration_ms": "It belongs to a stop rule.",

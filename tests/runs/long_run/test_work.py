@@ -35,8 +35,10 @@ def test_the_work_is_the_same_without_shortcuts(monkeypatch, name, keys):
     ("keys", "lowest", "highest"),
     [
         ({}, 0.005, 0.01),
-        ({"loss": 0.005}, 0.005, 0.01),
-        ({"loss": 0.1}, 0.1, 0.4),
+        ({"loss": 0.005, "thin_streams": False}, 0.005, 0.01),
+        ({"loss": 0.1, "thin_streams": False}, 0.1, 0.4),
+        ({"loss": 0.005}, 0.01, 0.02),
+        ({"loss": 0.1}, 0.4, 1),
         (DISK, 0.05, 0.4),
         ({"latency": {"lognormal": [100, 1]}}, 0.5, 1),
         # Heartbeat skipping makes these events cheap, but a lower price would change results.

@@ -34,6 +34,11 @@ BASES = (
         "stop.duration_ms=3000",
         "scenario.event=[{do=pause, who=leader, every_ms=500, for_ms=160}]",
     ),
+    (
+        "scenario.kind=steady",
+        "stop.duration_ms=6000",
+        "scenario.event=[{do=isolate, who=follower, at_ms=100, for_ms=2000}]",
+    ),
 )
 
 every_entry = pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)

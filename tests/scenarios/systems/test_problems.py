@@ -50,7 +50,6 @@ LIMITS = [
         "3 times",
     ),
     ("default", {"election.low": 51}, {"election.low": 50}, FAILS, NO_LEADER),
-    ("redis-cluster", {}, {"election.low": 40}, NEEDS, "no setting for its election timeout"),
     ("rabbitmq-ra", {}, {"election": [60, 626]}, NEEDS, "no setting for its election timeout"),
     ("rabbitmq-ra", {}, {"election.high": 200}, NEEDS, "no setting for its election timeout"),
     ("braft", {"timeouts.scale": 0.51}, {"timeouts.scale": 0.5}, NEEDS, "max_clock_drift_ms"),

@@ -56,9 +56,9 @@ def test_a_narrow_table_keeps_the_split_votes_and_each_clear_worsening(monkeypat
 @pytest.mark.parametrize("sides", ["etcd-3.5 etcd-3.4 consul", "consul etcd-3.4 etcd-3.5"])
 def test_the_winners_needless_campaigns_are_shown_whether_or_not_it_is_the_reference(sides):
     text = table.text(compared(*sides.split(), scenario="rejoin", trials=100))
-    assert "etcd-3.5 has the shortest unavailable time" in text
+    assert re.search(r"etcd-3\.5 .*has the shortest unavailable time", text)
     (winner,) = re.findall(r"^etcd-3\.5  .*", text, re.MULTILINE)
-    assert "161.11" in winner
+    assert "163.13" in winner
 
 
 def test_the_shared_table_begins_with_the_metric_of_the_headline():

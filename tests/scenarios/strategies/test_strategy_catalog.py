@@ -36,8 +36,9 @@ BASES = (
     ),
     (
         "scenario.kind=steady",
-        "stop.duration_ms=6000",
-        "scenario.event=[{do=isolate, who=follower, at_ms=100, for_ms=2000}]",
+        "stop.duration_ms=20000",
+        "timeouts.election_ms=[2000, 4000]",
+        "scenario.event=[{do=isolate, who=[0, 1, 2], at_ms=100, for_ms=4500}]",
     ),
 )
 

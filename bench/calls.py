@@ -16,7 +16,7 @@ from typing import Any
 import raftfast
 from bench.processes import PYTHON, output_of
 from bench.timing import CpuTime, variables
-from bench.workloads import Workload
+from bench.workloads import Workload, with_kind
 
 Tables = Mapping[str, Any]
 Run = Callable[[int], object]
@@ -64,7 +64,7 @@ def trials(size: int, tables: Tables, rounds: int = ROUNDS, **options: str) -> W
 
 def _trials(tables: Tables, engine: str = "compiled", **environment: str) -> Run:
     os.environ.update(environment)
-    keys = dict(tables)
+    keys = with_kind(tables)
     fault, code = keys.pop("under", None), keys.pop("code", None)
     scenario = raftfast.Scenario.from_dict(keys)
     scenario = scenario.under(fault) if fault else scenario

@@ -73,7 +73,7 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
             f"{VECTOR_PATH} {path}": trials(10**6, {}, RAFTFAST_VECTORS=path)
             for path in engine.vector_paths()[1:]
         },
-        COMMAND: command("run -n 1e7 -q --jobs=1")._replace(size=10**7),
+        COMMAND: command("run -n 1e7 -p kind=cold-start -q --jobs=1")._replace(size=10**7),
         EVERY_EVENT: trials(10**6, {}, RAFTFAST_EVERY_EVENT="1"),
         IN_C: model(10**6, folder / "election"),
         IN_SIMPY: model(1000, sys.executable, BENCH / "election.py"),

@@ -14,8 +14,8 @@ from raftfast._util.type_aliases import FilePath
 from raftfast.errors import InputError
 from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.values.distributions import parse
+from .stalling_clusters import stored_crashes
 from .storage.opening import open_existing
-from .storage.store import Store
 
 
 class KeptLengths(dict[str, Any]):
@@ -39,11 +39,14 @@ def stall_arguments(stored: Mapping[str, Any] | None) -> dict[str, Any]:
     if stored is None:
         return {}
     stalls = (stored["per_day"], KeptLengths(stored)) if stored["for_ms"] else "own"
-    return {"stalls": stalls, "crashes_per_month": stored["crashes"]}
+    return {"stalls": stalls, "crashes_per_month": stored_crashes(stored)}
 
 
 def kept_stalls(
-    source: FilePath, destination: FilePath, stalls: Any, crashes_per_month: float | None
+    source: FilePath | None,
+    destination: FilePath | None,
+    stalls: Any,
+    crashes_per_month: float | None,
 ) -> tuple[Any, float | None]:
     """Return the given stalls and crashes, and the stored ones for those that are not given."""
     # The destination comes first, because it may have been started with other stalls.
@@ -51,24 +54,26 @@ def kept_stalls(
     if not stored:
         return stalls, crashes_per_month
     if stalls is None:
-        return stored["stalls"], stored["crashes_per_month"]
+        stalls = stored["stalls"]
     if crashes_per_month is None:
-        return stalls, stored["crashes_per_month"]
+        crashes_per_month = stored["crashes_per_month"]
     return stalls, crashes_per_month
 
 
-def _stored_stalls(path: FilePath) -> dict[str, Any] | None:
+def _stored_stalls(path: FilePath | None) -> dict[str, Any] | None:
     store = open_existing(path)
     if store is None:
         return None
     with closing(store):
-        return stalls_to_resume(store)
+        stalls = store.meta.stalls()
+        return _as_of_today(stalls) if stalls and store.meta.is_outdated() else stalls
 
 
-def stalls_to_resume(store: Store) -> dict[str, Any] | None:
-    """Return the stored stalls. An outdated sweep reads its file of lengths again, if it can."""
-    stalls = store.meta.stalls()
-    if stalls and stalls["for_ms"] and store.meta.is_outdated():
+def _as_of_today(stalls: dict[str, Any]) -> dict[str, Any]:
+    """Return the stalls of an outdated sweep, with its file of lengths read again if possible."""
+    # Earlier releases stored one crash a month if the user gave no rate.
+    stalls = {"has_own_crashes": stalls["crashes"] == 1, **stalls}
+    if stalls["for_ms"]:
         with suppress(InputError):
             return stalls | file_contents(stalls["for_ms"])
     return stalls

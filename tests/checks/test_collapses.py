@@ -98,7 +98,7 @@ def test_the_interval_of_an_unknown_mean_has_no_upper_end_in_csv(side, tmp_path)
 
 def test_unchanged_censored_trials_pass_against_a_baseline_of_the_last_release():
     unpacked("censored.json")
-    keys = {"n": 200, "limit": 200, "thresholds": "p99<=+0%", "strict": True}
+    keys = {"n": 200, "limit": 200, "thresholds": "p99<=+0%", "strict": True, "kind": "cold-start"}
     assert raftfast.check("default", against="censored.json", save="now.json", **keys)
     found = raftfast.history("censored.json", "now.json", metrics=["max", "p10", "messages.mean"])
     assert [x.metric for x in found.trends] == ["election_ms.p10", "messages.mean", "rate.censored"]

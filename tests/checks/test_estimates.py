@@ -76,6 +76,7 @@ def test_estimates_and_intervals_equal_the_summary(name: str) -> None:
             assert list(found.ends) == (entry["ci95"]["mean"] or [None, None])
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_barely_censored_restricted_mean_has_the_interval_of_a_mean() -> None:
     result = run(Scenario.from_dict({"stop": {"limit_ms": 350}}), 20_000)
     assert 0 < result.censored < 20

@@ -383,6 +383,7 @@ def test_trace_as_csv_and_markdown_has_a_row_per_event() -> None:
     assert [line.split(" | ")[1] for line in lines] == [f"S{event.server}" for event in events]
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_trace_finds_the_worst_trial_and_summarises_it() -> None:
     worst = package.run(trials=300, seed=3).worst_trial
     asked = ("trace", "--trial", "worst", "-n", "300", "-s", "3", "--summary", "--format")

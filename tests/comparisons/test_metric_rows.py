@@ -168,6 +168,7 @@ def test_the_same_trials_do_not_differ():
     assert rows["rate.censored"].words.startswith("undecided: none on either side")
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_pairing_detects_a_slower_network_more_precisely(capsys):
     """At 20,000 trials, with the factor by which pairing narrows each interval."""
     reference, other = trials(count=20_000), trials(SLOWER, 20_000)

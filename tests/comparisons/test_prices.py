@@ -220,7 +220,7 @@ def test_a_side_that_never_replaces_a_leader_beats_nobody():
 
 
 def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
-    def trials(scenario, stalls, crashes):
+    def trials(scenario, stalls, crashes, precision):
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
         return SimpleNamespace(expectation=lambda: expectation)
 

@@ -92,6 +92,7 @@ def test_impossible_states_are_refused(cluster, message):
         Scenario.from_dict({**CRASH, "cluster": cluster})
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_leader_has_no_effect_on_a_cold_start():
     (error,) = Scenario.from_dict({"cluster.leader": 1}).without_effect()
     assert "has no effect" in str(error)

@@ -43,6 +43,7 @@ def losing(elections: int, **timeouts: Any) -> Scenario:
     return Scenario.from_dict(
         {
             "cluster": {"nodes": 2},
+            "scenario": {"kind": "cold-start"},
             "timeouts": {"election_ms": 1, "heartbeat_ms": 1, "backoff_max_ms": 1, **timeouts},
             "network": {"loss": 1},
             "stop": {"limit_ms": elections},

@@ -28,7 +28,12 @@ PRIORITIES = {"priority": "decay", "priorities": [5, 4, 3, 2, 1]}
 COMMIT = {"stop.on": "committed"}
 KINDS = [
     # The preset, the keys that get the caveat, healthy keys, and some words of the caveat.
-    ("default", {"heartbeat": 150}, {"heartbeat": 149}, "Followers can time out"),
+    (
+        "default",
+        {"heartbeat": 150, "kind": "cold-start"},
+        {"heartbeat": 149},
+        "Followers can time out",
+    ),
     ("paper", {"strategy": "70 + u"}, {"strategy": "80 + u"}, "Followers can time out"),
     ("nomad", {"check_quorum_ms": 74}, {"check_quorum_ms": 75}, "without responses"),
     ("openraft", {"latency": 25}, {"latency": 24}, "is too long for this preset"),

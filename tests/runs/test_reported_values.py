@@ -59,6 +59,7 @@ def test_the_statistics_match_those_of_all_samples(name, is_wrong, monkeypatch):
 
 
 @pytest.mark.filterwarnings("error")
+@pytest.mark.usefixtures("cold_start")
 def test_most_values_are_dropped_and_nothing_runs_twice():
     result = reported(scenario_of("default"))
     statistics_of(result)
@@ -66,6 +67,7 @@ def test_most_values_are_dropped_and_nothing_runs_twice():
     assert 0 < np.concatenate(list(kept)).size < 0.7 * TRIALS / 2  # Longer runs keep less.
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_value_that_was_dropped_is_simulated_again():
     scenario = scenario_of("default")
     with pytest.warns(Notice, match="run again"):

@@ -65,6 +65,7 @@ def refusal(call: object, *args: object, **keywords: object) -> str:
     return message
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_an_empty_scenario_has_the_default_values() -> None:
     scenario = Scenario.from_dict({})
     tables = scenario.to_dict()

@@ -113,7 +113,9 @@ def _disagreements(model: Mapping[str, Summary], engine: dict[str, Values]) -> I
 
 
 def _samples(tables: Tables, trials: int) -> dict[str, Values]:
-    scenario = Scenario.from_dict(tables)
+    # Unlike raftfast, the model begins with a cold start by default.
+    start = {"kind": "cold-start", **tables.get("scenario", {})}
+    scenario = Scenario.from_dict({**tables, "scenario": start})
     return dict(raftfast.run(scenario, trials=trials, seed=SEED, jobs=2).samples)
 
 

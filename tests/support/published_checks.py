@@ -90,7 +90,10 @@ class Case:
 
     def samples(self, share: float = 1) -> Samples:
         """Return the columns of a fraction of the trials. Asserts that they are safe."""
-        result = run(Scenario.from_dict(self.tables), round(share * self.trials), seed=SEED)
+        scenario = Scenario.from_dict(self.tables)
+        if "preset" not in self.tables and not scenario.is_given("scenario.kind"):
+            scenario = scenario.replace(kind="cold-start")  # The formulas assume one.
+        result = run(scenario, round(share * self.trials), seed=SEED)
         assert result.violations == 0
         return result.samples
 

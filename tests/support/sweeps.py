@@ -14,7 +14,7 @@ SPEC: dict[str, Any] = {
     "name": "small",
     "seed": 5,
     "trials": 300,
-    "base": {"network": {"latency_ms": {"uniform": [2, 12]}}},
+    "base": {"network": {"latency_ms": {"uniform": [2, 12]}}, "scenario": {"kind": "cold-start"}},
     "sweep": {
         "cluster.nodes": [3, 4, 5],
         "timeouts.election_ms": [[150, 300], [100, 130]],
@@ -28,6 +28,7 @@ seed = 5
 trials = 300
 [base]
 network.latency_ms = { uniform = [2, 12] }
+scenario.kind = "cold-start"
 [sweep]
 "cluster.nodes" = [3, 4, 5]
 "timeouts.election_ms" = [[150, 300], [100, 130]]

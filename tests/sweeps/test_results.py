@@ -19,7 +19,12 @@ POINTS = [
     {"name": "cut", "stop.limit_ms": 200},
     {"stop.on": "duration", "stop.duration_ms": 500},
 ]
-TABLES = {"trials": 40, "sweep": {"cluster.nodes": [3]}, "point": POINTS}
+TABLES = {
+    "trials": 40,
+    "base": {"kind": "cold-start"},
+    "sweep": {"cluster.nodes": [3]},
+    "point": POINTS,
+}
 ALONE = {"jobs": 1, "executor": "threads"}
 
 

@@ -92,12 +92,12 @@ def _stored_options(parts: SpecParts, changed_keys: set[str]) -> dict[str, objec
 def _stall_options(stalls: Mapping[str, Any] | None) -> dict[str, object]:
     if stalls is None:
         return {}
-    options: dict[str, object] = {"--stalls": "own"}
-    if stalls["for_ms"]:
-        options["--stalls"] = _rate(stalls["per_day"], "day")
+    options: dict[str, object] = {}
+    if not stalls.get("is_default"):
+        options["--stalls"] = _rate(stalls["per_day"], "day") if stalls["for_ms"] else "own"
     if stalls["per_day"] and not is_given("stalls"):
         options["--stall-ms"] = as_typed("stall_ms", stalls["for_ms"])
-    if stalls["crashes"] != 1:
+    if not stalls.get("has_own_crashes", stalls["crashes"] == 1):
         options["--crashes"] = _rate(stalls["crashes"], "month")
     return options
 

@@ -93,8 +93,10 @@ def stalls_text(per_day: float, lengths: Any) -> str:
     return f"{rate} lasting {time(length_ms)}"
 
 
-def crashes_text(per_month: float) -> str:
-    """Describe crashes, as in "the leader crashes once a month"."""
+def crashes_text(per_month: float | None) -> str:
+    """Describe crashes, as in "the leader crashes once a month". None stands for several rates."""
+    if per_month is None:
+        return "the leader crashes as often as each scenario says"
     if per_month == 0:
         return "the leader hardly ever crashes"
     if _rounds_to_one(per_month):

@@ -13,9 +13,9 @@ from raftfast._util.limits import ns
 from raftfast._util.wording import counted, time
 from raftfast.errors import RaftfastError
 from raftfast.scenarios.scenario import Scenario
-from .cluster import measure_cluster
+from .cluster import ClusterRequest, measure_cluster
 from .spikes import FIRST_HEARTBEATS, GROWTH, SteadyTrials
-from .stalls import has_slow_writes, scenario_stall_rates
+from .stalls import has_slow_writes
 
 _CHANGE_MAX = 0.1
 EVENTS_MAX = 1e8
@@ -68,11 +68,11 @@ def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
     stalls_disks = any(event.do == "disk-stall" for event in cluster.scenario.event)
     if stalls_disks or has_slow_writes(cluster):
         return True
-    stalls: Any = "own" if scenario_stall_rates(cluster) else (0, 0)
+    request = ClusterRequest("own", crashes_per_month)
     try:
-        kept = measure_cluster(cluster, stalls, crashes_per_month).expectation
+        kept = measure_cluster(cluster, request).expectation
         idle = cluster.replace(writes_per_s=0)
-        dropped = measure_cluster(idle, stalls, crashes_per_month).expectation
+        dropped = measure_cluster(idle, request).expectation
     except RaftfastError:  # The effect of the writes is unknown.
         return True
     if kept is None or dropped is None:  # The cluster cannot be measured.

@@ -106,6 +106,7 @@ def test_lists_vary_one_scenario_in_every_combination(here, capsys):
 # Output.
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_the_table_says_who_is_best_and_by_how_much(here, capsys):
     out = compare(capsys, "before.toml", "after.toml", "-n", "2000")
     assert out.startswith("before.toml and after.toml: 5 servers, cold start, election timeout ")
@@ -147,6 +148,7 @@ def test_only_the_requested_metrics_are_compared(here, capsys):
     assert "first_term_candidates.mean" in everything
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_markdown_has_the_finding_and_a_table(here, capsys):
     out = compare(capsys, "before.toml", "after.toml", "--format", "md")
     lines = out.splitlines()
@@ -165,6 +167,7 @@ def test_markdown_of_three_sides_has_a_column_for_each_metric(here, capsys):
     assert "| `messages.mean` | `rate.split_first_term` (%) |" in more
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_variants_are_labelled_with_their_values(here, capsys):
     labels = compare(capsys, "-L", "cluster.nodes=3,5", "-n", "300")
     assert labels.startswith("2 variants of cluster.nodes: cold start, election timeout ")
@@ -481,6 +484,7 @@ def test_an_interrupt_keeps_the_completed_rounds(monkeypatch, capsys):
     assert without_advice(err) == "raftfast: interrupted\n"
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_comparison_shows_its_progress(here):
     done = raftfast("compare", "before.toml", "after.toml", "--progress", "plain", cwd=here)
     assert done.returncode == 0

@@ -58,7 +58,7 @@ def test_each_command_states_the_winners_flaw_once(name, pre_vote, flaws, tmp_pa
 
 
 def test_a_recommendation_states_no_flaw_of_a_loser():
-    strategies = ["slots", "quick=low_ms - 20 + 25 * server"]
+    strategies = ["slots", "quick=low_ms + 25 * server"]
     with raftfast.sweep("paper", vary={"strategy": strategies}, heartbeat=30, trials=50) as result:
         assert result.recommend().setting == {"strategy": strategies[1]}
         assert stated_flaws(str(result)) == []

@@ -14,6 +14,7 @@ from tests.support.command import raftfast
     ("terminals", "option", "unsaved", "failures"),
     [("stdout stderr", "", 1, 1), ("stdout stderr", "-q", 0, 1), ("stderr", "", 1, 2)],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_a_terminal_shows_each_warning_once(
     terminals, option, unsaved, failures, capsys, monkeypatch
 ):

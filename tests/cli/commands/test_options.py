@@ -221,7 +221,6 @@ def test_one_strategy_applies_to_every_scenario(passed):
         ("rank --stalls own --stall-ms 5", "--stalls own cannot be combined with --stall-ms"),
         ("rank -L timeouts.scale=1,2", "timeouts.scale: is what rank chooses"),
         ("rank --stall-ms 0", "'0' must be milliseconds"),
-        ("sweep r.db --crashes 1/day", "--crashes needs --stalls"),
         ("sweep r.db --stalls own --stall-ms 5", "must be given together"),
         ("sweep r.db --shard 0/2", "'0/2' must be K/N"),
         ("sweep r.db --strategy slots", "keys cannot be changed: remove --strategy"),

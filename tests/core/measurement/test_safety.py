@@ -139,6 +139,7 @@ FORGETFUL = {
 }
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_server_that_forgets_its_vote_votes_twice(engine):
     """Its term also goes back, and the term gets two leaders. With durable state nothing is
     violated."""

@@ -49,6 +49,7 @@ def test_a_free_running_timer_with_poll_own_draw_waits_longer() -> None:
     assert abs(x.mean() - (7 / 9 + 1.5)) < 4 * x.std() / TRIALS**0.5
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_drawing_each_tick_favours_early_ticks() -> None:
     """In etcd 2.3 the timer expires at tick 10 + d with probability d / 10 (etcd-io/etcd#4887)."""
     x = delays(
@@ -64,6 +65,7 @@ def test_drawing_each_tick_favours_early_ticks() -> None:
         assert abs((ticks == k).mean() - p) < 4 * (p * (1 - p) / TRIALS) ** 0.5 + 1e-9, k
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_polling_adds_half_an_interval() -> None:
     """The next poll after a fixed timeout comes after a uniform delay."""
     x = delays({"election_ms": 1000, "poll_ms": 300})
@@ -110,6 +112,7 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     ("key", "value", "shift"),
     [("first_ms", 500, None), ("fast_forward_ms", 400, -0.4)],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_a_servers_first_timeout(key: str, value: float, shift: float | None) -> None:
     baseline, changed = delays({}, 1000), delays({key: value}, 1000)
     if shift is None:
@@ -131,6 +134,7 @@ def test_the_rank_is_the_number_of_longer_logs() -> None:
     assert result.samples["election_ms"].max() < 1011
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_server_can_have_its_own_timeouts() -> None:
     servers = [{"id": 3, "election_ms": [50, 60]}]
     result = raftfast.run(
@@ -140,6 +144,7 @@ def test_a_server_can_have_its_own_timeouts() -> None:
     assert result.samples["detect_ms"].max() < 60
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_with_timeouts_drawn_once_a_tie_lasts_forever() -> None:
     """openraft PR #1838: two servers that drew equal timeouts at boot split every vote.
 

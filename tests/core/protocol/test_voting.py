@@ -26,6 +26,7 @@ ONE_CANDIDATE = {
         ({"persist": {"candidate": 5}, "candidacy": "overlapped"}, 120.0),
     ],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_the_election_time_includes_the_write_of_the_own_vote(node, expected):
     scenario = Scenario.from_dict({**ONE_CANDIDATE, "node": node})
     assert (raftfast.run(scenario, 2).samples["election_ms"] == expected).all()
@@ -44,6 +45,7 @@ def test_a_witness_votes_and_never_leads():
 
 
 @pytest.mark.parametrize(("quirks", "expected"), [([], 140.0), (["wait-after-start"], 1040.0)])
+@pytest.mark.usefixtures("cold_start")
 def test_servers_that_have_just_started_grant_pre_votes_unless_they_wait(quirks, expected):
     tables = {**ONE_CANDIDATE, "protocol": {"pre_vote": "on", "quirks": quirks}}
     tables["cluster"] = {"witnesses": [1, 2, 3, 4]}
@@ -54,6 +56,7 @@ def test_servers_that_have_just_started_grant_pre_votes_unless_they_wait(quirks,
     ("quirks", "candidate_ms", "expected_ms"),
     [([], 100, 420), (["leader-keeps-timer"], 100, 320), (["leader-keeps-timer"], 500, 600)],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_the_delay_from_stepping_down_to_the_next_campaign(quirks, candidate_ms, expected_ms):
     """Server 0 campaigns at 100 ms, wins at 120 ms, is cut off, and steps down at 320 ms."""
     tables = {

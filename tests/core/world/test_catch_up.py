@@ -59,7 +59,7 @@ def test_a_dead_link_delays_the_takeover_without_any_event():
 def test_the_new_leader_still_writes_its_vote():
     """A single server wins before its write, and a fault must not shorten that write."""
     keys = {"persist_ms": 1000, "scenario.event": [{"do": "heal", "at_ms": 500}]}
-    result = raftfast.run("default", 5, nodes=1, catch_up_ms=5000, **keys)
+    result = raftfast.run("default", 5, nodes=1, kind="cold-start", catch_up_ms=5000, **keys)
     assert result["election_ms"].min() > 1000
 
 

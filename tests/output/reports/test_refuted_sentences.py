@@ -23,7 +23,7 @@ def said(*words, cwd=None):
 @pytest.mark.parametrize("timer", ["keep", "redraw", "redraw-each-tick"])
 def test_the_heading_has_the_timeouts_that_ticks_allow(timer):
     keys = {"election_ms": [250, 600], "tick_ms": 100, "tick_phase": "aligned", "timer": timer}
-    scenario = Scenario.of("default", nodes=1, heartbeat_ms=100, **keys)
+    scenario = Scenario.of("default", nodes=1, kind="cold-start", heartbeat_ms=100, **keys)
     drawn_ms = 100 * np.ceil(raftfast.run(scenario, 500).samples["detect_ms"] / 100)
     assert f"election timeout {drawn_ms.min():g} to {drawn_ms.max():g} ms" in describe(scenario)
 

@@ -1,6 +1,7 @@
 """The numbers in the report of `raftfast run` are those of its trials."""
 
 import numpy as np
+import pytest
 
 import raftfast
 from raftfast._util.wording import duration, time
@@ -9,6 +10,7 @@ from raftfast.output.reports.run import RunReport, quantile_table, statistic_row
 from tests.output.content import assert_says
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_censored_trials_are_counted_and_explained():
     stop = {"limit_ms": 180, "on": "leader"}
     result = raftfast.run({"stop": stop, "network": {"latency_ms": 1}}, trials=40)
@@ -64,6 +66,7 @@ def test_the_ends_of_intervals_stay_in_their_order():
     ]
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_the_table_omits_a_single_leader_change_only_if_it_is_the_measured_election():
     stop = {"on": "duration", "duration_ms": 2000}
     crash = {"do": "crash", "who": "leader", "at_ms": 1000}

@@ -80,6 +80,7 @@ ELECTIONS: dict[str, tuple[dict[str, Any], int]] = {
 
 
 @pytest.mark.parametrize("name", ELECTIONS)
+@pytest.mark.usefixtures("cold_start")
 def test_the_trace_equals_the_stored_one(name, engine):
     tables, trial = ELECTIONS[name]
     transcript = trace(Scenario.from_dict({"name": name, **tables}), trial, engine=engine)

@@ -31,6 +31,7 @@ SPLIT: dict[str, Any] = {
 }
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_split_vote_is_named_and_captioned() -> None:
     shown = timeline(trace(Scenario.from_dict(SPLIT), 0))
     assert shown.finding == "No leader within 150 ms: split vote in term 1."

@@ -220,6 +220,7 @@ def test_a_missing_response_is_explained_by_the_end_of_the_campaign():
         assert term(2, end).words().endswith(f"; it {words} before S4 responded")
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_the_summary_as_data_has_the_winner_and_the_missing_votes():
     transcript = trace(Scenario.from_dict({**FIRST, "cluster": {"nodes": 3, "down": [1]}}), 0)
     found = transcript.summary()[0].to_dict()

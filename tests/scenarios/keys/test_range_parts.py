@@ -50,6 +50,7 @@ def test_one_part_keeps_the_ratio_or_the_low_end(part, expected):
     assert ends(f"{candidate}.{part}", key=candidate, **base) == expected
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_range_parts_combine_across_layers():
     width = {"timeouts": {"election_ms": {"width": 50}}}
     assert ends(f"{KEY}.low=400", **width) == (400, 450)

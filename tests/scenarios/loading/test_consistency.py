@@ -55,6 +55,7 @@ RULES = [
 
 
 @pytest.mark.parametrize(("overrides", "valid", "invalid", "problem"), RULES)
+@pytest.mark.usefixtures("cold_start")
 def test_each_consistency_rule_applies_exactly_at_its_limit(overrides, valid, invalid, problem):
     Scenario.from_dict({}, overrides=(overrides % valid).split())
     with pytest.raises(InputError) as caught:
@@ -62,6 +63,7 @@ def test_each_consistency_rule_applies_exactly_at_its_limit(overrides, valid, in
     assert problem in str(caught.value)
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_rule_is_checked_again_when_only_its_other_key_changes():
     for first, then in [
         (CRASH + "timeouts.heartbeat_ms=100", "node.drift_ppm=500000"),

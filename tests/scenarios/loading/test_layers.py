@@ -256,6 +256,7 @@ def test_the_default_limit_is_long_enough(stop: dict[str, Any], limit_ms: int) -
     ],
 )
 @pytest.mark.parametrize("key", ["election_ms", "candidate_ms"])
+@pytest.mark.usefixtures("cold_start")
 def test_a_range_of_timeouts_must_contain_a_multiple_of_ticks(
     tick_ms: float, range_ms: object, fits: bool, key: str
 ) -> None:
@@ -267,6 +268,7 @@ def test_a_range_of_timeouts_must_contain_a_multiple_of_ticks(
             Scenario.from_dict({"timeouts": timeouts})
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_extreme_but_valid_values_are_accepted() -> None:
     alone = {"cluster": {"nodes": 5, "down": [4, 0, 1, 2]}, "scenario": {"kind": "leader-crash"}}
     cluster = Scenario.from_dict(alone).cluster

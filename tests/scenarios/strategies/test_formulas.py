@@ -157,6 +157,7 @@ def test_the_range_of_one_point_does_not_delay_a_server_at_the_next_point(first)
     assert np.array_equal(reused.run(1, 2, 20)[0], expected)
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_timeouts_are_rounded_up_to_ticks():
     ticks = {"timeouts.tick_ms": 10, "timeouts.tick_phase": "aligned", "cluster.nodes": 1}
     first, same, later = (raftfast.run(ticks, 50, strategy=ms) for ms in ("150.001", "160", "161"))
@@ -216,6 +217,7 @@ def test_an_invalid_timeout_is_an_error_with_its_inputs(engine, formula, message
         raftfast.run({}, 20, strategy=formula, engine=engine)
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_a_branch_that_is_not_taken_may_be_undefined(engine):
     formula = "min(9 ** 999, 100 + 100 / server if server else 300)"
     result = raftfast.run({}, 5, strategy=formula, engine=engine)

@@ -42,6 +42,7 @@ def scenario(overrides):
         (EVENT % "crash,who=0" + " node.persistence=none", ["servers restart without state"]),
     ],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_each_caveat_condition_depends_only_on_its_own_keys(overrides, changed):
     baseline, other = scenario(""), scenario(overrides)
     assert [

@@ -49,7 +49,7 @@ LIMITS = [
         REFUSED,
         "3 times",
     ),
-    ("default", {"election.low": 51}, {"election.low": 50}, FAILS, NO_LEADER),
+    ("default", {"election.low": 51}, {"election.low": 50, "kind": "cold-start"}, FAILS, NO_LEADER),
     ("rabbitmq-ra", {}, {"election": [60, 626]}, NEEDS, "no setting for its election timeout"),
     ("rabbitmq-ra", {}, {"election.high": 200}, NEEDS, "no setting for its election timeout"),
     ("braft", {"timeouts.scale": 0.51}, {"timeouts.scale": 0.5}, NEEDS, "max_clock_drift_ms"),
@@ -161,6 +161,7 @@ def test_tune_follows_the_heartbeat_of_pysyncobj(heartbeat_ms, lowest_ms):
 
 
 @pytest.mark.parametrize("options", ["-q", "--format md"])
+@pytest.mark.usefixtures("cold_start")
 def test_a_comparison_says_before_its_table_that_no_leader_lasts(options):
     line = f"compare -L election=150..300,30..60 -n 50 {options}"
     text = " ".join(run_command(*line.split()).stdout.split())

@@ -133,6 +133,7 @@ def test_the_encoding_matches_the_msgpack_library(large_columns, largest):
     assert Histograms.from_bytes(found.to_bytes()) == found
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_bytes_of_earlier_versions_are_read():
     # They had fewer bins, for times below 26 days, and not the last column.
     stored = (
@@ -408,6 +409,7 @@ def test_censored_values_around_the_last_exact_bin_stay_where_they_are():
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("trials", [300, 3000, 30_000])
+@pytest.mark.usefixtures("cold_start")
 def test_quantiles_of_times_are_within_a_bin_of_the_samples_however_many_are_cut(seed, trials):
     scenario = Scenario.from_dict({"network": {"loss": 0.6}, "stop": {"limit_ms": 300}})
     values, _ = Worker(engine_config(scenario), raftfast.backend).run(seed, 0, trials)

@@ -5,7 +5,7 @@ import pytest
 
 from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid, has_mixed_sample
 from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems, worst_problems
-from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
+from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, no_safeguards, spec_of
 
 LATENCY = "network.latency_ms"
 AXES = {TIMEOUT: [1000, 2000], LATENCY: [1, 9], HEARTBEAT: [50, 100]}
@@ -62,5 +62,5 @@ def test_the_most_severe_problem_comes_first():
 @pytest.mark.parametrize(("points", "is_drawn"), [([[0]], True), ([[0], [1]], False)])
 def test_a_formula_is_sampled_only_if_no_stability_check_will_judge_it(points, is_drawn):
     spec = spec_of({"timeouts.formula": ["5 + u", "6 + u"]}, "paper")
-    problems = ConfigurationProblems(spec, np.array(points), [0])
+    problems = ConfigurationProblems(spec, np.array(points), [0], no_safeguards(spec))
     assert (problems.disqualification(0) is not None) == is_drawn

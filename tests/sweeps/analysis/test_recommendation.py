@@ -170,7 +170,8 @@ def test_keys_that_vary_with_a_condition_are_conditions():
 
 def test_a_point_outside_the_conditions_of_the_grid_disqualifies_no_setting():
     points = [{"name": "other", "preset": "etcd-3.5"}, {VOTE: "on", TIMEOUT: [40, 90]}]
-    tables = {"base": {"preset": "paper", HEARTBEAT: 10}, "sweep": {TIMEOUT: RANGES[1:]}}
+    base = {"preset": "paper", HEARTBEAT: 10, TIMEOUT: [40, 90]}
+    tables = {"base": base, "sweep": {TIMEOUT: RANGES[1:]}}
     with swept({**tables, "point": points}) as result:
         recommendation = result.recommend("mean")
     assert recommendation.setting == {TIMEOUT: [40, 90], VOTE: "on"}

@@ -91,7 +91,7 @@ def test_the_report_warns_of_a_winner_near_the_limit():
 
 
 def test_a_rate_below_half_the_limit_needs_no_safer_value():
-    text = sweep("vault -L performance_multiplier=1,3 --refine")
+    text = sweep("vault -L performance_multiplier=1,3 --stalls 0/day --refine")
     assert "Refining found no better configuration." in text and "safer" not in text
 
 

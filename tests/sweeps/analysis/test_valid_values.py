@@ -5,12 +5,12 @@ import math
 import pytest
 
 from raftfast.sweeps.analysis.valid_values import FurtherValues
-from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, spec_of
+from tests.support.invented_sweeps import HEARTBEAT, TIMEOUT, no_safeguards, spec_of
 
 
 def further(key=TIMEOUT, value=1000, preset="etcd", **base):
     spec = spec_of({key: [value]}, preset, base)
-    return FurtherValues(spec, [0], spec.keys[0])
+    return FurtherValues(spec, [0], spec.keys[0], no_safeguards(spec))
 
 
 @pytest.mark.parametrize(

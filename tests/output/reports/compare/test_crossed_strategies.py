@@ -127,6 +127,7 @@ def test_a_comparison_in_python_refers_to_the_function(names):
         assert "Use strategy = " in str(result.recommend())
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_named_sides_keep_their_verdict_and_their_descriptions():
     def report(**vary):
         return str(raftfast.compare(vary=vary, names="AB", trials=60))

@@ -196,6 +196,7 @@ def test_advice_points_to_valid_values_that_can_be_better(folder, axes, advice):
     assert (advice or "") in text
 
 
+@pytest.mark.usefixtures("cold_start")
 def test_an_equally_fast_configuration_that_fails_is_explained(folder):
     text = words(printed(folder, "sweep -L heartbeat=500,50 -n 100"))
     assert "Use heartbeat_ms = 50," in text

@@ -14,6 +14,12 @@ BUSY_DISK = {"writes_per_s": 500, "persist_ms": {"p50": 10, "p99": 200, "max": 1
 CLUSTER = {"kind": "leader-crash", "heartbeat_ms": 100, "nodes": 3, "trials": 50, **BUSY_DISK}
 
 
+@pytest.fixture(autouse=True)
+def _as_in_a_large_sweep(monkeypatch):
+    """A small sweep would judge slow writes by its stall metrics, instead of by the check."""
+    monkeypatch.setattr("raftfast.sweeps.stall_metrics._PRECISE_POINTS_MAX", 0)
+
+
 @pytest.fixture
 def passing_checks(monkeypatch):
     monkeypatch.setattr(stability, "check_stability", lambda *_, **__: Stability(0.0))

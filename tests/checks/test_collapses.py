@@ -47,7 +47,8 @@ def unpacked(name):
 )
 def test_an_absolute_limit_is_decided_by_the_bound(threshold, code):
     thresholds = [threshold, "rate.censored=off"]  # Most of these trials are censored.
-    verdict = raftfast.check("default", n=300, limit=171, thresholds=thresholds, strict=True)
+    keys = {"n": 300, "limit": 171, "kind": "cold-start"}
+    verdict = raftfast.check("default", thresholds=thresholds, strict=True, **keys)
     assert verdict.exit_code == code
 
 

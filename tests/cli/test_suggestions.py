@@ -88,6 +88,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     "raftfast init --check example.toml",
     "add --save {}",
 )
+@pytest.mark.usefixtures("without_safeguards")
 def test_the_next_steps_succeed(follow, commands, short_runs):
     for done in follow(commands)[1]:
         assert done.returncode == 0, done.stderr

@@ -133,7 +133,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
         ),
         pytest.param(
             partial(raftfast.compare, "paper", "nats", n=5),
-            {"max_trials": 9, "crashes_per_month": 2},
+            {"max_trials": 9},
             id="compare-presets",
         ),
         pytest.param(
@@ -143,10 +143,12 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
         ),
         pytest.param(
             partial(sweep, vary={"nodes": [3]}),
-            {"crashes_per_month": 2, "stable_ms": 5},
+            {"stable_ms": 5},
             id="sweep",
         ),
-        pytest.param(partial(raftfast.run, n=5), {"stable_ms": 5}, id="run"),
+        pytest.param(
+            partial(raftfast.run, n=5), {"stable_ms": 5, "crashes_per_month": 2}, id="run"
+        ),
         pytest.param(raftfast.trace, {"stable_ms": 5}, id="trace"),
         pytest.param(
             partial(raftfast.check, "paper", n=5, thresholds="mean<=5s"),

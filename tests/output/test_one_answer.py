@@ -96,9 +96,9 @@ def test_every_format_of_a_comparison_has_the_figures_of_its_table(line, drawn):
 
 
 @compiled
-def test_named_metrics_keep_the_running_cluster(drawn):
+def test_named_metrics_keep_the_plot_of_the_trials_and_the_running_columns(drawn):
     done = run(f"compare {DYNATUNE} -n 200 --metrics p50 --plot plot.svg --format csv -q")
-    assert (len(drawn), done.stderr) == (1, "")
+    assert (drawn, done.stderr) == ([], "")
     (row,) = csv.DictReader(done.stdout.splitlines())
     assert float(row["running_mean_ms"]) > 0
 

@@ -9,8 +9,7 @@ import pytest
 import raftfast
 from raftfast import Scenario, SweepResult
 from raftfast.scenarios import preset
-from tests.released import record
-from tests.support.command import raftfast as command
+from tests.support.command import ROOT, raftfast as command
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
@@ -23,7 +22,7 @@ def test_only_the_presets_of_published_cold_starts_time_one():
 
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_a_stored_sweep_keeps_its_kind_until_it_starts_again():
-    stored = Path(record.__file__).with_name("5e18bcb") / "interrupted.db.gz"
+    stored = ROOT / "tests/data/default_kind_0_19.db.gz"  # by `sweep -L nodes=3,5 -n 5`
     Path("a.db").write_bytes(gzip.decompress(stored.read_bytes()))
     with SweepResult.open("a.db") as old:
         assert old.spec.scenario(0).scenario.kind == "cold-start"

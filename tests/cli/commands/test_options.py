@@ -83,7 +83,7 @@ CALLS = [
     (TUNE, "tune --for k3s --stalls 1/day --stall-ms {lognormal=[150,0.8]}",
      {"preset": None, "stall_ms": {"lognormal": [150, 0.8]}}),
     (RANK, "rank paper",
-     {"stalls": (1, None), "needless_per_month": 1, "crashes_per_month": 1, "trials": 4000,
+     {"stalls": None, "needless_per_month": 1, "crashes_per_month": None, "trials": 4000,
       "environments": {}, "by": "failover_tail_ms", "suite": False, "fixed_parameters": False}),
     (RANK, f"rank {STALLS} --needless 3/year -n 9 -s 4 -j 3 --suite --by failover_ms",
      {"stalls": (48, (200, 3000)), "needless_per_month": 0.25, "crashes_per_month": 2 * DAYS,
@@ -121,7 +121,7 @@ CALLS = [
      {"delay_ms": 1500, "is_size_known": True, "jobs": 2}),
     (SWEEP, "sweep -L cluster.nodes=3,5",
      {"path": None, "executor": "processes", "samples": False, "fail_fast": False, "stalls": None,
-      "crashes_per_month": 1}),
+      "crashes_per_month": None}),
     (SWEEP, f"sweep r.db -o s.db {STALLS} -j 3 --shard 2/2 --samples --fail-fast --executor dask "
      "--scheduler ::",
      {"path": "s.db", "stalls": (48, (200, 3000)), "crashes_per_month": 2 * DAYS, "jobs": 3,

@@ -117,6 +117,7 @@ TABLES = {
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("arguments", TABLES.values(), ids=TABLES)
+@pytest.mark.usefixtures("cold_start")
 def test_the_table_fits_80_columns_without_escapes(arguments: tuple[str, ...]) -> None:
     done = raftfast("run", "-n", "500", "-q", *arguments)
     assert (done.returncode, done.stderr) == (0, "")
@@ -329,7 +330,7 @@ def test_piping_the_output_into_head_works() -> None:
     done = subprocess.run(
         command, shell=True, capture_output=True, text=True, check=True, env=environment()
     )
-    facts = "5 servers, cold start, election timeout 150 to 300 ms; 100 trials, seed 1\n"
+    facts = "5 servers, leader crash, election timeout 150 to 300 ms; 100 trials, seed 1\n"
     assert done.stdout == facts
     assert without_advice(done.stderr) == ""
 
@@ -401,7 +402,7 @@ def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
     code, out = terminal.end()
     assert code == 130
     # What a run has done is not lost.
-    assert out.startswith("101 servers, cold start") if words == ["run"] else not out
+    assert out.startswith("101 servers, leader crash") if words == ["run"] else not out
     assert (f"of {total} trials. The median election" in out) == (words == ["run"])
     assert seen.endswith("raftfast: interrupted\r\n")
     assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")

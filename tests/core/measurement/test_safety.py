@@ -181,6 +181,7 @@ def test_a_minority_quorum_is_caught_on_both_backends(engine):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("cold_start")
 def test_two_leaders_in_one_term_are_caught_on_both_backends(engine):
     scenario = Scenario.from_dict(
         {

@@ -134,6 +134,7 @@ def test_a_result_prints_what_the_command_prints(words: list[str]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_a_sweep_prints_its_recommendation(tmp_path: Path) -> None:
     close_call = {"trials": 50, "sweep": {"nodes": [3, 5], "election.low": [300, 320]}}
     with raftfast.sweep(close_call, tmp_path / "sweep.db", jobs=1) as sweep:

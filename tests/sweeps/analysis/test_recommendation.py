@@ -88,6 +88,7 @@ def is_within(times, others, slack):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is(short_runs):
     outcomes = set()
     for seed in seeds(2):
@@ -127,6 +128,7 @@ def grid():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_over_names_the_conditions(grid):
     assert grid.recommend("mean").setting == {TIMEOUT: [100, 200]}
     assert grid.recommend("mean", over="latency").setting == {TIMEOUT: [100, 200], NODES: 7}
@@ -142,6 +144,7 @@ def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_an_edge_is_an_end_of_the_whole_sweep(grid):
     assert grid.recommend("mean").edges == {TIMEOUT: "smallest"}
     assert grid.recommend("mean", where="election.low>100").edges == {}
@@ -168,10 +171,10 @@ def test_keys_that_vary_with_a_condition_are_conditions():
         assert list(result.recommend().setting) == [VOTE]
 
 
+@pytest.mark.usefixtures("without_safeguards")
 def test_a_point_outside_the_conditions_of_the_grid_disqualifies_no_setting():
     points = [{"name": "other", "preset": "etcd-3.5"}, {VOTE: "on", TIMEOUT: [40, 90]}]
-    base = {"preset": "paper", HEARTBEAT: 10, TIMEOUT: [40, 90]}
-    tables = {"base": base, "sweep": {TIMEOUT: RANGES[1:]}}
+    tables = {"base": {"preset": "paper", HEARTBEAT: 10}, "sweep": {TIMEOUT: RANGES[1:]}}
     with swept({**tables, "point": points}) as result:
         recommendation = result.recommend("mean")
     assert recommendation.setting == {TIMEOUT: [40, 90], VOTE: "on"}
@@ -238,6 +241,7 @@ def test_each_row_has_the_values_of_its_worst_point(grid):
         ({TIMEOUT: RANGES[1:], VOTE: ["off", "on"]}, True),
     ],
 )
+@pytest.mark.usefixtures("without_safeguards")
 def test_one_of_two_values_is_an_edge_only_if_it_is_the_only_choice(axes, is_at_edge):
     with swept({"base": {LATENCY: 1}, "sweep": axes}) as result:
         assert result.recommend("mean").edges == ({TIMEOUT: "smallest"} if is_at_edge else {})

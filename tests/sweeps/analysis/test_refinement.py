@@ -26,6 +26,8 @@ COARSE = "etcd -L election-timeout=1000,1400"
 def known_limit(monkeypatch, in_tmp_path):
     """Replace the simulations by a rule: a cluster is stable from a margin of 1050 ms."""
 
+    monkeypatch.setattr("raftfast.sweeps.stall_metrics._default_stalls", lambda *_, **__: None)
+
     def check(cluster, may_stop_early):
         return Stability((1050 / margin_ms(cluster)) ** 10)
 
@@ -64,6 +66,7 @@ def tried(preset, vary, **keys):
         ("k3s", "election.low", [2000, 3500], [2500, 3000, 3500]),
     ],
 )
+@pytest.mark.usefixtures("without_safeguards")
 def test_the_values_are_round_and_can_be_deployed(preset, key, coarse, fine):
     assert tried(preset, {key: coarse}) == [(value,) for value in fine]
 
@@ -82,7 +85,7 @@ def test_the_report_warns_of_a_winner_near_the_limit():
     assert re.search(r" 1400 2\d{3} (tied, )?\d+ % slower", text)  # This was the coarse winner.
     assert (
         "The estimate of 0.63 needless elections a month is near the limit of 1. The next safer "
-        "election-timeout is 1300. Without"
+        "election-timeout is 1300."
     ) in text
     assert "Try" not in text and "--refine" not in text
     answer = json.loads(sweep("a.db --refine --json"))

@@ -83,6 +83,5 @@ def test_a_filter_chooses_among_the_rows_without_a_protection():
 
 def test_a_confirming_run_with_elections_rejects_its_configuration():
     keys = {"nodes": 3, "latency": {"p50": 10, "p99": 239.5}, "ordered": False, "seed": 2}
-    with pytest.warns(raftfast.Notice, match="raft.server.rpc.timeout.max"):
-        setting, _ = advice("ratis", {"raft.server.rpc.timeout.min": [150, 600]}, **keys)
+    setting, _ = advice("ratis", {"raft.server.rpc.timeout.min": [150, 600]}, **keys)
     assert setting == {"raft.server.rpc.timeout.min": 600}

@@ -67,7 +67,7 @@ def test_the_report_gives_a_sweep_of_the_same_variants_instead_of_a_winner(
     assert not WINNER.search(verdict.replace("u*", ""))
 
     (sweep,) = PRINTED.findall(text)
-    assert ("--stalls" in sweep) == ("margin of error" in text)
+    assert ("--stalls" in sweep) == ("--stalls" in sides)
     printed(sweep.replace("\\\n", "") + " -o s.db")
     compared = json.loads((tmp_path / "compared.json").read_text("utf-8"))
     with raftfast.SweepResult.open(tmp_path / "s.db") as result:

@@ -76,6 +76,7 @@ def test_requested_metrics_each_get_a_verdict():
 
 @pytest.mark.parametrize("trials", [50, 1000])
 @pytest.mark.parametrize("others", [[], ["slots"]])
+@pytest.mark.usefixtures("cold_start")
 def test_sides_with_identical_trials_have_no_undecided_row(trials, others):
     report = compared("uniform", "exponential-backoff", *others, trials=trials)
     rows = [row for shown in tables(report, is_verbose=True)[:2] for row in shown.rows]
@@ -99,16 +100,19 @@ def test_a_heading_calls_the_key_election_ms_the_election_timeout():
         assert tables(report)[0].header[0] == "election timeout"
 
 
-@pytest.mark.follows("--stalls own")
-def test_compare_says_that_its_trials_leave_out_repeated_stalls():
+@pytest.mark.slow
+@pytest.mark.follows("`raftfast top`")
+@pytest.mark.usefixtures("rough_rates")
+def test_compare_measures_repeated_stalls_or_says_that_its_trials_omit_them():
     scenario = raftfast.Scenario.of("paper", nodes=3, event=[HOURLY])
     Path("cluster.toml").write_text(scenario.to_toml())
     variants = "cluster.toml -L election=150..300,500..1000 -n 100"
-    assert f"{OMITS_STALLS}; to measure them, use --stalls own" in printed(f"compare {variants}")
-    assert OMITS_STALLS in printed(f"compare {variants} --stalls 0/day")
-    printed(f"sweep {variants} -o a.db")
-    assert "compare the scenarios with --stalls own" in printed("compare a.db --by election")
-    measured = printed(f"compare {variants} --stalls own")
+    assert OMITS_STALLS in printed(f"compare {variants} -p on=committed")
+    printed(f"sweep {variants} -L nodes=3,5 -o a.db")
+    assert f"{OMITS_STALLS}; `raftfast top` counts them" in printed("compare a.db --by election")
+    assert "needless" in printed("top a.db")
+    assert OMITS_STALLS not in printed("compare a.db --by election --where nodes=3")
+    measured = printed(f"compare {variants}")
     assert OMITS_STALLS not in measured and "has fewer needless elections" in measured
 
 

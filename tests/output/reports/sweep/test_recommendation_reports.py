@@ -14,6 +14,7 @@ from raftfast.sweeps.analysis.verification.cluster_runs import ClusterRuns
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
 from tests.support.figures import assert_fits
+from tests.support.invented_sweeps import drop_safeguards
 from tests.support.next_steps import PRINTED
 from tests.support.rough import roughen
 
@@ -103,6 +104,7 @@ def test_the_plot_of_a_constraint_shows_the_configuration_and_its_trade_off(fold
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_a_heat_map_outlines_the_configuration_in_all_conditions(folder, faults):
     def outlined(recommendation):
         patches = report(recommendation).figure().axes[0].patches
@@ -116,10 +118,13 @@ def test_a_heat_map_outlines_the_configuration_in_all_conditions(folder, faults)
 @pytest.fixture(scope="module")
 def distant(folder):
     """What a sweep prints whose fastest configuration cannot keep a leader."""
-    return printed(folder, f"{SWEEP} {README} -o distant.db")
+    with pytest.MonkeyPatch.context() as patch:
+        drop_safeguards(patch)
+        return printed(folder, f"{SWEEP} {README} -o distant.db")
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, distant):
     with raftfast.SweepResult.open(folder / "distant.db") as result:
         in_python = [str(result), result._repr_html_(), str(result.recommend())]
@@ -136,6 +141,7 @@ def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, dista
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_the_plot_and_the_suggested_command_agree(folder, distant):
     with raftfast.SweepResult.open(folder / "distant.db") as result:
         figure = report(result).figure()
@@ -170,6 +176,7 @@ def test_output_without_a_recommendation_runs_no_check(folder, distant, monkeypa
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_longer_stalls_change_the_recommendation(folder, rough_rates):
     line = f"{SWEEP} {TIMEOUTS} -n 200"
     assert "stalls of up to 3" in words(printed(folder, line))
@@ -189,6 +196,7 @@ def test_longer_stalls_change_the_recommendation(folder, rough_rates):
         ("consul -L raft_multiplier=1,2 -p latency=300", None),  # Only integers are valid.
     ],
 )
+@pytest.mark.usefixtures("without_safeguards")
 def test_advice_points_to_valid_values_that_can_be_better(folder, axes, advice):
     text = words(printed(folder, f"sweep {axes} -n 2000"))
     assert text.count("Use ") == 1
@@ -204,6 +212,7 @@ def test_an_equally_fast_configuration_that_fails_is_explained(folder):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("cold_start")
 def test_a_reason_that_does_not_fit_into_one_line_stays_in_its_row(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "42")
     text = words(printed(folder, "sweep -L heartbeat=500,50 -n 100"))
@@ -307,6 +316,7 @@ def test_the_printed_command_settles_a_tie(folder, file):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_a_constraint_that_the_interval_crosses_gets_a_caveat(folder, faults):
     with raftfast.SweepResult.open(folder / "faults.db") as result:
         mean_ms, high_ms = (result[f"unavailable_ms.mean{end}"][0] for end in ("", ".high"))
@@ -330,6 +340,7 @@ def test_more_trials_are_not_advised_for_stall_metrics(folder, stalls):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_with_over_the_rows_are_configurations_in_all_formats(folder, faults):
     top = "top faults.db --over scenario -n 2"
     rows = json.loads(printed(folder, f"{top} --format json"))

@@ -18,7 +18,7 @@ from tests.support.rough import roughen
 needs_sweeps = pytest.mark.skipif(not HAS_COMPILED, reason="needs thousands of trials")
 STALLS = "--stalls 1/day --stall-ms 200..1800 --crashes 3/month"
 CRASHES = "the leader crashes 3.0 times a month"
-ASSUMED = "Without `sweep --stalls`, stability assumes daily missed heartbeats and monthly crashes."
+ASSUMED = "No stalls are known, so the current"
 
 
 def printed(folder, line):
@@ -88,16 +88,17 @@ def test_a_sweep_without_stalls_states_its_assumption(folder, line):
 
 @needs_sweeps
 @pytest.mark.slow
-@pytest.mark.follows("`sweep --stalls`")
+@pytest.mark.follows("give your stalls with")
 def test_given_stalls_replace_the_assumption(tmp_path, rough_rates):
     line = "sweep etcd -L election-timeout=1000,2000 -n 200 -j 1"
     assert ASSUMED in printed(tmp_path, line)
     text = printed(tmp_path, f"{line} {STALLS}")
-    assert "stability assumes" not in text and CRASHES in text
+    assert ASSUMED not in text and CRASHES in text
 
 
 @needs_sweeps
 @pytest.mark.slow
+@pytest.mark.usefixtures("without_safeguards")
 def test_a_rejected_row_says_why_and_slower_has_a_heading(folder):
     text = printed(folder, "top stalls.db")
     assert re.search(r"x 1000 (\S+) \d+ \d+ \1 needless elections a month", text)

@@ -11,6 +11,7 @@ from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run.cluster import ClusterRequest, RunningCluster
 from raftfast.runs.long_run.own_faults import common_crashes, has_stalls
+from raftfast.runs.long_run.precision import EXACT
 from raftfast.runs.long_run.stalls import Stalls
 from raftfast.scenarios.diagnostics.running_cluster import may_escape_loss
 from raftfast.scenarios.scenario import Scenario
@@ -20,6 +21,8 @@ from .result import Compared, ComparisonInterrupted
 _NOT_FINISHED = "Some running clusters were not measured, because Ctrl-C was pressed."
 _USUAL_TRIALS = 10_000
 """With this many trials, a running cluster has the same sample as in `run`."""
+_FEW_TRIALS = 2000
+"""Up to this many trials, a running cluster has one crash for each trial."""
 _SIZE_FACTOR_MAX = 25
 
 
@@ -31,7 +34,10 @@ def cluster_request(
     is_default: bool,
 ) -> ClusterRequest:
     """Return the request for all sides. A default sample grows with the number of trials."""
-    size_factor = min(trials / _USUAL_TRIALS, _SIZE_FACTOR_MAX) if is_default else 1.0
+    if not is_default:
+        return ClusterRequest(stalls, crashes_per_month)
+    crash_per_trial = min(trials, _FEW_TRIALS) / EXACT
+    size_factor = min(max(crash_per_trial, trials / _USUAL_TRIALS), _SIZE_FACTOR_MAX)
     if stalls == "own":
         size_factor = max(size_factor, 1.0)  # Rare stalls need a whole sample.
     return ClusterRequest(stalls, crashes_per_month, is_default, size_factor)

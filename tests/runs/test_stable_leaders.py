@@ -20,6 +20,7 @@ CRASH = {"do": "crash", "who": "leader", "at_ms": 2000}
         ([CRASH, {**SPLIT, "for_ms": 10}], 5),  # The first leader worked for longer than that.
     ],
 )
+@pytest.mark.usefixtures("cold_start")
 def test_only_an_outage_after_the_last_election_counts(events, count):
     keys = {"cluster.nodes": 3, "stop": {"on": "stable", "stable_ms": 4000}}
     result = raftfast.run({**keys, "scenario.event": events}, 5, jobs=1)

@@ -27,6 +27,7 @@ def write_cluster(preset, *lines):
         (0.1, "No configuration qualifies"),
     ],
 )
+@pytest.mark.usefixtures("without_safeguards")
 def test_more_loss_needs_a_longer_timeout(loss, verdict):
     values = "election-timeout=500,700,1000,1500,2000,3000"
     assert verdict in run(f"sweep etcd --servers 3 -p loss={loss} -L {values} -n 500").stdout

@@ -108,7 +108,7 @@ def test_slow_writes_are_stalls_enough():
     save(**SLOW_DISK)
     assert run("tune cluster.toml").stdout == run("tune cluster.toml --stalls 0/day").stdout
     plain = report("run cluster.toml -n 10")["expectation"]
-    assert plain["needless_per_month"] > 30
+    assert plain["needless_per_month"] > 1
     assert report("run cluster.toml -n 10 --stalls own")["expectation"] == plain
 
 

@@ -108,6 +108,7 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("layers", "expected"), REASONS.values(), ids=REASONS)
+@pytest.mark.usefixtures("cold_start")
 def test_the_summary_says_why_a_candidate_won_or_not(layers, expected):
     assert entries(*layers) == expected
 

@@ -400,6 +400,7 @@ tables = st.fixed_dictionaries(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(written=tables)
+@pytest.mark.usefixtures("cold_start")
 def test_a_scenario_round_trips_through_toml(written: dict[str, Any], tmp_path: Path) -> None:
     file(tmp_path, PING, "ping.txt")
     file(tmp_path, "1\n2\n", "odd\"\\ näme'\x7f.csv")

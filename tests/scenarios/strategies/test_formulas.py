@@ -241,6 +241,7 @@ def test_invalid_parameters_are_rejected(parameters, message):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("cold_start")
 def test_parameters_are_swept_one_by_one_and_stored(tmp_path):
     (tmp_path / "f.toml").write_text(
         '[timeouts]\nformula = "base_ms + step * server + k"\n'

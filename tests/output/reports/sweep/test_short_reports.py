@@ -88,7 +88,6 @@ def test_a_sweep_without_stalls_states_its_assumption(folder, line):
 
 @needs_sweeps
 @pytest.mark.slow
-@pytest.mark.follows("give your stalls with")
 def test_given_stalls_replace_the_assumption(tmp_path, rough_rates):
     line = "sweep etcd -L election-timeout=1000,2000 -n 200 -j 1"
     assert ASSUMED in printed(tmp_path, line)

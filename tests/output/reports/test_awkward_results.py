@@ -390,7 +390,7 @@ def test_a_summary_is_about_availability_even_if_no_side_has_an_outage():
 def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     line = "compare logcabin --strategy all --latency-ms 100..250 -n 400"
     text = command(*line.split()).stdout
-    assert "The p99 is shortest with escape." in " ".join(text.split())
+    assert "rotating-slots has the fastest failover." in " ".join(text.split())
     assert re.search(r"\nphi-accrual +[\d.]+( s)? +\d", text)
 
 

@@ -168,10 +168,10 @@ def test_the_same_trials_do_not_differ():
     assert rows["rate.censored"].words.startswith("undecided: none on either side")
 
 
-@pytest.mark.usefixtures("cold_start")
 def test_pairing_detects_a_slower_network_more_precisely(capsys):
     """At 20,000 trials, with the factor by which pairing narrows each interval."""
-    reference, other = trials(count=20_000), trials(SLOWER, 20_000)
+    cold = {"scenario.kind": "cold-start"}
+    reference, other = trials(cold, 20_000), trials(SLOWER | cold, 20_000)
     rows = by_metric(reference, other, band=0.0)
     assert rows["election_ms.mean"].words == "1.2 % slower"
     assert rows["election_ms.mean"].verdict == "higher"

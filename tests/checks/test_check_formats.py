@@ -19,12 +19,13 @@ from click import Context
 from raftfast import Scenario, run
 from raftfast._util.wording import joined
 from raftfast.checks import checklist, key_lines
+from raftfast.checks.baselines.edits import describe_changes
 from raftfast.checks.baselines.record import Record, changes
 from raftfast.checks.baselines.throughput import Throughput
 from raftfast.checks.checklist import Checklist
 from raftfast.cli import main, raftfast
 from raftfast.errors import InputError
-from raftfast.output.reports.check.annotations import ANNOTATIONS_MAX, describe_changes
+from raftfast.output.reports.check.annotations import ANNOTATIONS_MAX
 from raftfast.scenarios.systems.settings import known
 from tests.support.checks import LAN, Folder, breached
 from tests.support.command import raftfast as run_command
@@ -179,8 +180,8 @@ def test_junit_has_a_case_per_threshold(here: Folder) -> None:
         assert element.get("failures") == "2"
         assert element.get("tests") == str(len(cases))
     assert here.check("--junit", "j.xml").code == 3
-    (suite,) = ElementTree.parse(here.path / "j.xml").getroot()
-    assert suite.get("skipped") == "2"
+    suite, incomplete = ElementTree.parse(here.path / "j.xml").getroot()
+    assert (suite.get("skipped"), incomplete.get("errors")) == ("2", "1")
 
 
 @pytest.mark.slow
@@ -325,7 +326,8 @@ def test_a_breach_is_reported_even_if_the_summary_cannot_be_written(
         "raftfast: GITHUB_STEP_SUMMARY: no/summary.md: cannot be written (No such file or "
         "directory), so there is no step summary",
         "raftfast: FAILED: 1 threshold is breached; also, 2 thresholds could not be checked (there "
-        "is no baseline). Breached: election_ms.p99.9 in lan.",
+        "is no baseline). Breached: election_ms.p99.9 in lan. Save a baseline with --save FILE, "
+        "and name it with --against FILE.",
     ]
 
 

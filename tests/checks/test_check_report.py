@@ -69,7 +69,7 @@ def test_a_failure_has_its_edit_once_and_ends_with_its_breaches(folder):
     assert text.count("200..400") == 1
     assert "library.toml election_ms.mean 235 ms +34 % 33 to 35 % +5%" in words(text)
     assert "UNDECIDED partition unavailable_ms.mean (1) 105 ms +26 ms" in words(text)
-    assert "OK library.toml needless_per_month 0" in words(text)
+    assert "needless_per_month" not in text  # A rate of 0 only shows that there are no stalls.
     ending = words(text.split("\n\n")[-1])
     assert ending.startswith("FAILED: 9 thresholds are breached.")
     assert "election_ms.mean in library.toml, slow disks and message loss;" in ending
@@ -292,3 +292,12 @@ def test_the_first_baseline_keeps_several_strategies(tmp_path, untimed_checks, s
     check = f"check --strategy {strategies}"
     assert follow_advice(tmp_path, run(tmp_path, check)[1]) == 0
     assert "Nothing changed" in run(tmp_path, check)[1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "edit", ["heartbeat=45", "heartbeat=55", "latency=1..6", "election=153..306"]
+)
+def test_a_small_edit_passes_the_generated_check_plainly(folder, edit):
+    code, text = run(folder, f"check --allow-changed --strict -p {edit}")
+    assert code == 0 and "PASSED: all thresholds hold." in text and "UNDECIDED" not in text

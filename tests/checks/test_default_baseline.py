@@ -69,44 +69,37 @@ def test_the_baseline_lies_beside_the_check_file(folder):
     assert folder.check("ci/c.toml", "--allow-changed").code == 3
 
 
-@pytest.mark.follows("To create the baseline, add --save", "create it with --save")
-def test_a_missing_baseline_is_reported_and_changes_no_exit_code(folder):
-    for options, code in [((), 0), (("--strict",), 4)]:
-        folder.write(SCENARIO)
-        assert folder.check(*options).code == code
+@pytest.mark.follows("To create the baseline, add --save")
+def test_a_missing_baseline_makes_the_check_incomplete(folder):
+    for options in (), ("--strict",), ("--allow-changed",):
         folder.write(NAMED)
         done = folder.check(*options)
-        assert done.code == code
+        assert done.code == 4
         assert "nothing was compared, because b.json does not exist" in words(done.out)
         assert "The relative thresholds on election_ms.mean are unchecked." in done.out
         assert done.out.endswith("raftfast check --save b.json\n")
-    refused = folder.check("--allow-changed")
-    assert refused.code == 2
-    assert "needs the baseline, which does not exist; create it with --save b.json" in refused.err
     assert "add --save b.json" in folder.check("--strict", "--format", "json").err
     folder.check("--save", "b.json")
     assert "nothing was compared" not in folder.check().out
 
 
-@pytest.mark.follows("because that file does not exist yet")
-def test_a_missing_baseline_is_an_error_if_every_threshold_needs_it(folder):
+def test_a_missing_baseline_is_incomplete_if_every_threshold_needs_it(folder):
     folder.write(NAMED.replace(', p99 = "<= 1 min"', ""))
     done = folder.check()
-    assert done.code == 2
-    assert "use --save b.json, because that file does not exist yet" in done.err
+    assert done.code == 4 and done.out.endswith("raftfast check --save b.json\n")
     folder.check("--save", "b.json")
     assert folder.check().code == 0
 
 
 @pytest.mark.follows("To use the baseline, add --against")
-def test_a_file_without_the_key_passes_beside_an_unused_baseline_and_says_so(folder):
+def test_a_file_without_the_key_is_incomplete_beside_an_unused_baseline_and_says_so(folder):
     folder.write(SCENARIO)
     folder.check("--save", "baseline.json")
     folder.write(SCENARIO + SLOWER)
     for options in ((), ("--verbose",), ("--format", "md")):
         done = folder.check(*options)
-        assert done.code == 0
-        assert "PASSED IN PART" in done.out
+        assert done.code == 4
+        assert "INCOMPLETE" in done.out
         assert "(baseline.json was not used)" in words(done.out)
         assert "add --against baseline.json" in done.out
         assert "no baseline" not in words(done.out)
@@ -147,8 +140,10 @@ def test_accepting_a_change_keeps_the_faults_that_name_the_scenarios(folder):
     assert done.out.endswith(f"  raftfast check {' '.join(faults)} --save b.json\n")
 
 
-@pytest.mark.parametrize("option", ["allow_changed", "allow_missing"])
-@pytest.mark.parametrize("against", ["", 'against = "absent.json"'])
+@pytest.mark.parametrize(
+    ("option", "against"),
+    [("allow_changed", ""), ("allow_missing", ""), ("allow_missing", 'against = "absent.json"')],
+)
 def test_the_warning_about_an_unused_option_names_the_callers_line(tmp_path, option, against):
     path = tmp_path / "raftfast.toml"
     path.write_text(f'{against}\ntrials = 5\n[[scenario]]\nname = "a"\n', "utf-8")

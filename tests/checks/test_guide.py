@@ -1,5 +1,6 @@
 """The guide to CI, followed from top to bottom in the checkout of one pull request."""
 
+import json
 import os
 import re
 import subprocess
@@ -53,7 +54,9 @@ EXPECTED = {
         "test[changed] min 1 s 1.3 s +30 % +15% REMOVED test[removed] min 1 s "
         "NEW test[added] min 1 s --verbose adds 1 row within the limits.",
     ),
+    "Earlier runs": (0, "3 passed"),
     "Measured elections": (0, "Nothing changed in 2 scenarios"),
+    "The history of github-action-benchmark": (0, "slower in 1 of 1 benchmark"),
     "criterion": (3, "threads.2 min 1 s 1.3 s +30 % +15% --verbose adds 1 row within the limits."),
 }
 """The exit code of each section's script, and a part of its output."""
@@ -95,6 +98,9 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
     for name, step in ("before.csv", 7), ("after.csv", 11):
         times_ms = (str(1000 + i * step % 500) for i in range(200))
         (project / name).write_text("\n".join(["election_ms", *times_ms]), "utf-8")
+    entries = [{"benches": [{"name": "vote", "unit": "ms", "value": ms}]} for ms in (5, 5, 20, 20)]
+    history = json.dumps({"entries": {"Benchmark": entries}})
+    (project / "data.js").write_text(f"window.BENCHMARK_DATA = {history}", "utf-8")
     assert bash(PULL_REQUEST, project, tools).returncode == 0
     monkeypatch.chdir(tmp_path / "runner")
 
@@ -111,6 +117,8 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
             code, output = EXPECTED[section]
             assert done.returncode == code, done.stdout + done.stderr
             assert output in " ".join(done.stdout.split())
+            if section == "Earlier runs":  # The first job has only filled the folder.
+                assert "PASSED" in bash(block[3], Path.cwd(), tools).stdout
             followed.append(section)
     assert followed == list(EXPECTED)
 

@@ -88,7 +88,7 @@ def test_unequal_loss_that_no_leader_escapes_is_a_breach(losses):
     [
         ({}, {}, 0),
         ({}, {"loss": 1}, 3),
-        ({"unavailable_ms.mean": "<= 20000"}, {"loss": 1}, 0),
+        ({"unavailable_ms.mean": "<= 20000"}, {"loss": 1}, 4),  # No trial can reach this limit.
         ({"rate.availability": "off"}, {"loss": 1}, 0),
         ({}, {EVENTS: [{"do": "crash", "who": [0, 1], "at_ms": 100}]}, 0),
         ({}, {EVENTS: [{"do": "crash", "who": who, "at_ms": 100} for who in (0, 1)]}, 0),

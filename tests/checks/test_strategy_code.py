@@ -73,14 +73,12 @@ def test_other_code_is_no_edit(run):
 
 @pytest.mark.slow
 @pytest.mark.follows("is not loaded without --strategy")
-@pytest.mark.parametrize(
-    ("key", "lenient"), [("", 0), ('strategy = "uniform"', 0), ('strategy = "9 * uniform_ms"', 3)]
-)
-def test_a_check_without_the_code_of_its_baseline_is_incomplete(run, key, lenient):
+@pytest.mark.parametrize("key", ["", 'strategy = "uniform"', 'strategy = "9 * uniform_ms"'])
+def test_a_check_without_the_code_of_its_baseline_is_incomplete(run, key):
     Path("raftfast.toml").write_text(CHECKS.replace("]]", f"]]\n{key}"), "utf-8")
-    for options, expected in ("", 4), ("--allow-changed", lenient), ("--allow-changed --strict", 4):
+    for options in "", "--allow-changed", "--allow-changed --strict":
         code, _, err = run(f"check --against b.json {options}")
-        assert (code, UNLOADED in err) == (expected, True)
+        assert (code, UNLOADED in err) == (4, True)
     code, out, err = run(f"check --against b.json --strict {MINE}")
     assert (code, UNLOADED in out + err) == (0, False)
     run("check --save b.json")

@@ -54,7 +54,7 @@ def test_suspects_get_more_runs_and_errors_affect_only_their_workloads(tmp_path)
     both = gate.Gate(None)
     both.old, both.new = Version(tmp_path / "old"), Version(tmp_path / "new")
     both.measure(workloads)
-    assert [*map(both.row, workloads)] == [
+    assert [both.row(workload)[:5] for workload in workloads] == [
         ("added", None, 100, "new", ""),
         ("broken", None, None, "failed", ""),
         ("steady", 100, 100, "same", "3"),

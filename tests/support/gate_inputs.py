@@ -130,8 +130,8 @@ def unplanned(count):
 
 
 def _single_files(tool, factor):
-    write_run("old.out", tool({"BenchmarkB": elections_ms(12) / 100}))
-    write_run("new.out", tool({"BenchmarkB": factor * elections_ms(9) / 100}))
+    write_run("old.out", tool({"BenchmarkB": elections_ms(12) / 10}))
+    write_run("new.out", tool({"BenchmarkB": factor * elections_ms(9) / 10}))
     return "--measured old.out", "--measured new.out"
 
 

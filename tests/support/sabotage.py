@@ -113,17 +113,15 @@ def demand_if_slow(cell):
         return ({PASSED, INCOMPLETE} if is_strict else {PASSED}), reason
     if cell.size == 1 and has_contrary_value(cell):
         return {PASSED, BREACHED, INCOMPLETE}, "half of the values contradict the others"
-    if is_one_unlimited_time(cell) and not is_strict:
-        return {PASSED}, "one election may triple by chance, and no limit of the user applies"
     if reason := why_not_obvious(cell):
-        return ({BREACHED, INCOMPLETE}, "") if is_strict else ({PASSED, BREACHED}, reason)
+        must_fail = is_strict or lacks_quantiles(cell)
+        return ({BREACHED, INCOMPLETE}, "") if must_fail else ({PASSED, BREACHED}, reason)
     return {BREACHED}, ""
 
 
-def is_one_unlimited_time(cell):
-    is_one = cell.size == number_of_runs(cell) == 1 and cell.sabotage in ("slow", "slow+new item")
-    is_election = cell.family != "simulated" and cell.source not in OF_MEANS
-    return is_one and is_election and cell.limits in ("default", "example file")
+def lacks_quantiles(cell):
+    """Whether the user's threshold on p99 cannot be applied, which makes a check incomplete."""
+    return cell.limits == "relative on another metric" and cell.source in WITHOUT_TAIL
 
 
 def has_baseline(cell):
@@ -149,12 +147,9 @@ def why_unwatched(cell):
         return "without a baseline or a limit on a time, no time is too long"
     if cell.source == "late writes" and not has_baseline(cell):
         return "the absolute limits are on the election, and not on the first write"
-    if cell.sabotage == "slow tail":
-        has_tail = cell.limits == "relative on another metric" and cell.source not in WITHOUT_TAIL
-        if cell.layout == "folder" and not has_tail and cell.limits != "absolute on the mean":
-            return "the best run is judged by its fastest round, unless a limit names the tail"
-        if cell.limits == "absolute on the median" and not has_baseline(cell):
-            return "a limit on the median says nothing about the tail"
+    has_only_median = cell.limits == "absolute on the median" and not has_baseline(cell)
+    if cell.sabotage == "slow tail" and has_only_median:
+        return "a limit on the median says nothing about the tail"
     return ""
 
 
@@ -530,7 +525,7 @@ def unchanged_misses(cells, seed):
     alarms = defaultdict(list)
     for cell in cells:
         outcome = run_cell_isolated(cell, run_unchanged, seed)
-        if outcome.code not in (PASSED, BREACHED):
+        if outcome.code not in (INCOMPLETE if lacks_quantiles(cell) else PASSED, BREACHED):
             yield cell, f"exit code {outcome.code}", outcome.text
         alarms[cell.sabotage].append(outcome.code == BREACHED)
     for noise, outcomes in alarms.items():

@@ -38,7 +38,7 @@ from .commit_runs import add_file_trends, expand_to_files, mark_reruns, merge_re
 from .result import History, Trend, Version
 from .stored_runs import in_numeric_order, stored_runs
 from .tracked_metrics import measured_runs, trends
-from .versions import of_file, versions_in_git
+from .versions import of_file, versions_in_git, with_edits
 
 _BASELINE_KEYS = (b"format", b"raftfast", b"scenarios")
 _SEARCHED_BYTES = 2**24
@@ -110,7 +110,8 @@ def history(
         all_trends = [expand_to_files(trend, files) for trend in all_trends]
         # Users' scripts may look up the unmerged files' trends by name and metric, so add them.
         all_trends = add_file_trends(all_trends, trends(files, checklist, metrics))
-    return History(names[0] if len(names) == 1 else "Files", files, all_trends, notes)
+    source = names[0] if len(names) == 1 else "Files"
+    return History(source, with_edits(files, checklist), all_trends, notes)
 
 
 def _check_metrics(metrics: Sequence[str]) -> None:

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
+from dataclasses import replace
 from functools import cache, partial
 from itertools import pairwise
 
 from raftfast._util.wording import counted
 from raftfast.checks.baselines import git
 from raftfast.checks.baselines.baseline import Baseline, ReadTimes
+from raftfast.checks.baselines.edits import describe_edits
+from raftfast.checks.baselines.record import Record
+from raftfast.checks.checklist import Checklist
 from raftfast.errors import InputError
 from .result import Version
 
@@ -67,6 +72,23 @@ def versions_in_git(
     if os.path.isfile(path) and _text(path) != latest.replace(b"\r\n", b"\n"):
         versions.append(of_file(path, "now", "not committed", read_times))
     return versions, notes
+
+
+def with_edits(versions: Sequence[Version], checklist: Checklist | None) -> list[Version]:
+    """Return the versions with their `edits`. The checklist knows the names of the settings."""
+    entries = checklist.entries if checklist else ()
+    scenarios = {entry.name: entry.scenario for entry in entries}
+    previous: dict[str, Record] = {}
+    edited = []
+    for version in versions:
+        edits = {
+            name: describe_edits(previous[name], record, scenarios.get(name))
+            for name, record in version.records.items()
+            if name in previous
+        }
+        previous |= version.records
+        edited.append(replace(version, edits=edits))
+    return edited
 
 
 def _text(path: str) -> bytes:

@@ -23,6 +23,7 @@ from .moved_tests import with_latest_paths
 Side = Mapping[str, Elections]
 """The elections of each benchmark in one version."""
 
+_MEASURED = "--measured"
 _POOLED = (
     "the files of each side were pooled as runs, because the sides have no benchmark name in common"
 )
@@ -55,19 +56,27 @@ def read_files(
     wanted = Wanted(
         names=ELECTIONS, column=column, unit_ms=unit_ms, earlier=methods, failed_if=criteria
     )
-    return {path: read_times(path, Origin(key), wanted, per) for path in paths}
+    return {path: _as_one_file(read_times(path, Origin(key), wanted, per), key) for path in paths}
 
 
-def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
+def _as_one_file(files: Sequence[dict[str, ElectionTimes]], key: str) -> dict[str, ElectionTimes]:
+    if len(files) == 1:
+        return files[0]
+    return {name: _as_read(pooled) for name, pooled in joined_elections(files, key).items()}
+
+
+def joined_elections(
+    files: Iterable[Mapping[str, ElectionTimes]], key: str = _MEASURED
+) -> dict[str, Elections]:
     """Merge the elections of several files by benchmark name.
 
-    Raises InputError if the files of a benchmark describe different experiments.
+    Raises InputError for `key` if the files of a benchmark describe different experiments.
     """
     parts_by_name: dict[str, list[ElectionTimes]] = {}
     for series in disambiguate_names(list(files)):
         for name, part in series.items():
             parts_by_name.setdefault(name, []).append(part)
-    return {name: _pooled(parts) for name, parts in parts_by_name.items()}
+    return {name: _pooled(parts, key) for name, parts in parts_by_name.items()}
 
 
 def match_benchmarks(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
@@ -121,15 +130,16 @@ def _renamed(side: Side, new_names: Mapping[str, str]) -> dict[str, Elections]:
 def _as_read(measured: Elections) -> ElectionTimes:
     columns = {name: sample.by_trial.tolist() for name, sample in measured.columns.items()}
     times_ms = measured.sample.by_trial.tolist()
-    return ElectionTimes(times_ms, measured.are_means, measured.method, columns=columns)
+    stalls_ms = [] if measured.stalls_ms is None else measured.stalls_ms.tolist()
+    return ElectionTimes(times_ms, measured.are_means, measured.method, stalls_ms, columns)
 
 
-def _pooled(parts: Sequence[ElectionTimes]) -> Elections:
+def _pooled(parts: Sequence[ElectionTimes], key: str = _MEASURED) -> Elections:
     """Merge the elections that several files have for one benchmark."""
     for part in parts:
         if conflict := parts[0].method.conflict(part.method):
             problem = "the files cannot be pooled, as they differ in {}: {} and {}"
-            raise InputError(problem.format(*conflict), key="--measured")
+            raise InputError(problem.format(*conflict), key=key)
     method = pooled_method([part.method for part in parts])
     if method.is_summary and not method.is_folder:
         method = msgspec.structs.replace(method, runs=_collect_runs(parts))

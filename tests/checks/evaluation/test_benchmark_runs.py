@@ -146,7 +146,7 @@ def test_too_few_runs_leave_the_check_incomplete(levels, words):
 
 
 def test_single_files_keep_their_exit_code_but_name_the_noise():
-    folder("a", tool=autosave)
+    folder("a", levels=(10, 11, 13), tool=autosave)
     lines = {
         "check a/2.out --against a/0.out": 3,
         "check a/2.out --against a": 0,
@@ -160,7 +160,7 @@ def test_single_files_keep_their_exit_code_but_name_the_noise():
         assert "run cannot tell a change from noise" in text
         assert "give a folder" in text
         assert "not be checked" not in text
-    assert re.search(r"\+20 % \d+ to \d+ %", said("check a/2.out --against a/0.out")[1])
+    assert re.search(r"\+30 % \d+ to \d+ %", said("check a/2.out --against a/0.out")[1])
 
 
 def test_an_autosave_is_described_and_stored_as_a_summary():

@@ -1,6 +1,7 @@
 """`history` tells an edit of the cluster from another fault and from another seed."""
 
 import random
+from pathlib import Path
 
 import pytest
 
@@ -125,3 +126,23 @@ def test_a_jump_within_a_drift_of_measured_times_is_named():
     for path, level_ms in zip(paths, levels_ms, strict=True):
         raftfast.check(measured=[level_ms * (1 + i / 24) for i in range(12)], save=path)
     assert "at 760.json" in headline(raftfast.history(*paths))
+
+
+def test_a_regression_that_lasts_for_one_version_has_two_steps_and_names_its_edits():
+    pauses = '[{ do = "pause", who = "leader", every_ms = 20000, for_ms = 1400 }]'
+    for number, heartbeat_ms in enumerate([100, 300, 100]):
+        Path("raftfast.toml").write_text(
+            '[[scenario]]\nname = "own"\npreset = "etcd"\nkind = "steady"\ntrials = 300\n'
+            f"stop.duration_ms = 100000\nscenario.event = {pauses}\n"
+            f"settings = {{ election-timeout = 1500, heartbeat-interval = {heartbeat_ms} }}\n",
+            "utf-8",
+        )
+        raftfast.check("raftfast.toml", save=f"v{number}.json")
+    history = raftfast.history("v0.json", "v1.json", "v2.json", metrics="leader_changes.mean")
+    assert [step.version for step in history.trends[0].steps] == [1, 2]
+    report = " ".join(str(history).split())
+    assert "heartbeat-interval 100 -> 300" in report and "heartbeat-interval 300 -> 100" in report
+
+    Path("raftfast.toml").unlink()  # Only the check file knows the names of etcd's settings.
+    edits = raftfast.history("v0.json", "v1.json").versions[1].edits["own"]
+    assert "timeouts.heartbeat_ms 100 -> 300" in edits

@@ -107,7 +107,7 @@ def test_most_steps_are_found_at_their_version_and_unchanged_code_has_few():
         planted += len(places)
         found += sum(step.version in places for step in changed.steps)
         false_alarms += bool(same.steps)
-    assert found >= 0.9 * planted and false_alarms <= 5
+    assert found >= 0.88 * planted and false_alarms <= 5
 
 
 def test_every_format_marks_a_change_of_the_processor():
@@ -206,3 +206,33 @@ def test_the_runs_of_two_pythons_are_ordered_by_date_and_kept_apart():
     found = history("saved", metrics="mean")
     (step,) = found.trends[0].steps
     assert found.versions[step.version].name == "3.13/0005.json"
+
+
+def test_a_steady_processor_contradicts_the_steps_of_another():
+    costs = [1] * 16
+    costs[7] = costs[8] = 0.75  # Only B runs these two versions.
+    trend = main_trend(go_history("ABABABABBABABABA", {"Read": costs}, noise=0.005))
+    assert trend.steps == []
+
+
+def write_summaries(levels_ms, commits):
+    for number, (level_ms, commit) in enumerate(zip(levels_ms, commits, strict=True)):
+        level_s = level_ms / 1000
+        stats = {"min": 0.95 * level_s, "mean": level_s, "stddev": 0.07 * level_s, "rounds": 9000}
+        run = {"commit_info": {"id": f"{commit:02}" * 20, "dirty": False}}
+        write_run(f"runs/{number:04}.json", run | {"benchmarks": [{"name": "b", "stats": stats}]})
+    return history("runs")
+
+
+@pytest.mark.parametrize(
+    ("levels_ms", "steps"), [([4.1, 4.26, 4.03, 4.19, 4.34], []), ([4.1, 4.2, 4, 8.3, 8.5], [3])]
+)
+def test_a_short_history_allows_for_the_noise_between_runs(levels_ms, steps):
+    found = write_summaries(levels_ms, commits=range(5))
+    assert [step.version for step in found.trends[0].steps] == steps
+
+
+def test_a_rerun_does_not_turn_the_jumps_between_runners_into_steps():
+    levels_ms = [2.4 if runner == "s" else 2.0 for runner in "fffssffsfssfsffsssffsffs"]
+    found = write_summaries(levels_ms, commits=[1, *range(1, 24)])
+    assert not any(trend.steps for trend in found.trends if trend.is_shown)

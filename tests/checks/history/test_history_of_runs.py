@@ -137,7 +137,7 @@ def test_the_folder_of_pytest_benchmark_is_a_history():
 @pytest.mark.parametrize(
     ("levels_ms", "expected", "outliers"),
     [
-        ([10, 10.01, 20, 10.02, 10], [], [2]),
+        ([10, 10.01, 21, 10.02, 10], [], [2]),
         ([10, 20, 10.01, 21, 10], [], [1, 3]),
         ([10, 10.01, 20, 20.01, 10], [2, 4], []),
         ([10, 10, 20, 20, 10], [2, 4], []),

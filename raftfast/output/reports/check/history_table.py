@@ -23,6 +23,7 @@ from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.metric import Metric
 from .number_cells import ChangeCells, Unit, relative_change, value_cell
 
+_EDITS_MAX = 2
 _OVERALL = "overall"
 _INTERVAL = "(95 %)"  # This is short, to leave room for the subjects beside three metrics.
 
@@ -49,22 +50,25 @@ def version_table(
     """
     metrics = list(dict.fromkeys(trend.metric for trend in trends))
     has_guards = any(guards.values())
-    has_subjects = any(versions[index].subject for index in shown)
+    names = list(dict.fromkeys(trend.name for trend in trends))
+    remarks = {name: [_remark(versions[index], name) for index in shown] for name in names}
+    has_remarks = any(map(any, remarks.values()))
     headings: list[str] = [CodeText(metric) for metric in metrics]
     if has_guards:
         headings.append(TwoLines("worse guards"))
-    if has_subjects:
-        headings.append("subject")
+    if has_remarks:
+        has_subjects = any(versions[index].subject for index in shown)
+        headings.append("subject" if has_subjects else "edit")
 
     rows: list[Sequence[str]] = []
-    for name in dict.fromkeys(trend.name for trend in trends):
+    for name in names:
         by_metric = {trend.metric: trend for trend in trends if trend.name == name}
         labels = [*(versions[index].name for index in shown), _OVERALL, _INTERVAL]
         columns = [_metric_column(by_metric.get(metric), versions, shown) for metric in metrics]
         if has_guards:
             columns.append(_guard_column(guards.get(name, ()), shown))
-        if has_subjects:
-            columns.append(_Column([versions[index].subject for index in shown]))
+        if has_remarks:
+            columns.append(_Column(remarks[name]))
         rows.append([Strong(name), *([""] * len(headings))])
         cells_by_row = zip(*(column.cells for column in columns), strict=True)
         for label, cells in zip(labels, cells_by_row, strict=True):
@@ -72,8 +76,19 @@ def version_table(
                 rows.append([label, *cells])
     # To save a line, the name of the first scenario moves into the header.
     (first_name, *_), *body = rows
-    text_columns = (0, -1) if has_subjects else (0,)
-    return Table([first_name, *headings], body, left=text_columns, is_prose=has_subjects)
+    text_columns = (0, -1) if has_remarks else (0,)
+    return Table([first_name, *headings], body, left=text_columns, is_prose=has_remarks)
+
+
+def _remark(version: Version, name: str) -> str:
+    """Return a version's subject, and its edits of the scenario with this name."""
+    edits = list(version.edits.get(name, ()))
+    if len(edits) > _EDITS_MAX:
+        edits[_EDITS_MAX:] = [f"{len(edits) - _EDITS_MAX} more"]
+    text = ", ".join(edits)
+    if version.subject and text:
+        return f"{version.subject} ({text})"
+    return version.subject or text
 
 
 def _metric_column(

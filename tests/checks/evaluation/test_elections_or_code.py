@@ -1,0 +1,148 @@
+"""The default thresholds of a benchmark depend on whether its rounds are elections or code."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import raftfast
+from tests.support.benchmark_files import autosave, go, hyperfine, pytest_json, write_run
+from tests.support.command import raftfast as run_cli
+
+pytestmark = pytest.mark.usefixtures("in_tmp_path")
+
+NAME = "BenchmarkVote"
+
+
+def rounds(mean_ms, spread, size=400):
+    """Return times with exactly this mean and this relative standard deviation."""
+    even = np.linspace(-1, 1, size)
+    return {NAME: list(mean_ms * (1 + spread * even / even.std(ddof=1)))}
+
+
+def check(*arguments, new="new", old="old"):
+    done = run_cli("check", "--measured", new, "--against", old, *arguments, cwd=Path.cwd())
+    return done.returncode, " ".join(done.stdout.split())
+
+
+@pytest.mark.parametrize("tool", [pytest_json, autosave, go, hyperfine])
+@pytest.mark.parametrize(
+    ("mean_ms", "spread", "kind"),
+    [(21, 0.051, "elections"), (19, 0.3, "code"), (2000, 0.024, "code"), (0.04, 0.1, "code")],
+)
+def test_only_elections_fail_a_slowdown_of_a_tenth(tool, mean_ms, spread, kind):
+    write_run("old", tool(rounds(mean_ms, spread)))
+    write_run("new", tool(rounds(1.1 * mean_ms, spread)))
+    code, report = check()
+    assert code == (3 if kind == "elections" else 0)
+    assert f"judged as {kind}" in report
+
+
+def test_rounds_that_vary_by_just_under_a_twentieth_are_code():
+    write_run("old", hyperfine(rounds(2000, 0.049)))
+    write_run("new", hyperfine(rounds(2200, 0.049)))
+    assert check()[0] == 0
+
+
+def test_code_fails_beyond_its_tolerance_or_the_users_threshold():
+    write_run("old", pytest_json(rounds(0.04, 0.1)))
+    write_run("new", pytest_json(rounds(0.0412, 0.1)))
+    assert check("--threshold", "mean<=1000")[0] == 0
+    code, report = check("--threshold", "mean<=+0%")
+    assert code == 3 and "judged as" not in report
+    write_run("new", pytest_json(rounds(0.05, 0.1)))
+    assert check()[0] == 3
+
+
+def test_the_baseline_decides_between_two_files():
+    write_run("old", hyperfine(rounds(200, 0.01)))
+    write_run("new", hyperfine(rounds(220, 0.2)))
+    assert check()[0] == 0
+
+
+def test_means_of_several_elections_are_elections():
+    for path, mean_ms in ("old", 200), ("new", 220):
+        means_ms = rounds(mean_ms, 0.02, size=30)[NAME]
+        write_run(path, "".join(f"{NAME}-8 \t20\t{ms * 1e6:.0f} ns/op\n" for ms in means_ms))
+    assert check()[0] == 3
+
+
+@pytest.mark.parametrize(("factor", "expected"), [(2.9, 0), (3.1, 3)])
+def test_a_single_round_may_triple(factor, expected):
+    write_run("old", go({NAME: [1200]}))
+    write_run("new", go({NAME: [1200 * factor]}))
+    assert check()[0] == expected
+
+
+def test_folders_notice_split_votes_that_only_the_new_version_has():
+    for run in range(3):
+        steady_ms = rounds(200 + run, 0.01, size=50)[NAME]
+        write_run(f"old/{run}", hyperfine({NAME: steady_ms}))
+        write_run(f"new/{run}", hyperfine({NAME: steady_ms[:30] + [600] * 20}))
+    code, report = check("--strict")
+    assert code == 3 and "judged as elections" in report
+    assert raftfast.compare("old", "new").rows()[0]["verdict"] == "higher"
+    assert [trend.verdict for trend in raftfast.history("old", "new").trends] == ["slower"]
+
+
+def test_memory_keeps_its_unit_and_gets_the_tolerance_of_code():
+    for path, size in ("old", 4096), ("same", 4600), ("new", 4800):
+        write_run(path, f"{NAME}-8 \t1000\t50 ns/op\t{size} B/op\t0 allocs/op\n")
+    assert check("--column", "B/op", new="same")[0] == 0
+    assert check("--column", "allocs/op")[0] == 0
+    code, report = check("--column", "B/op")
+    assert code == 3 and "4096 B/op 4800 B/op" in report and "slower" not in report
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("function", [raftfast.history, raftfast.compare])
+def test_plots_show_memory_in_its_unit(function):
+    for path, size in ("old", 4096), ("new", 7680):
+        write_run(path, "".join(f"{NAME}-8 \t1\t50 ns/op\t{size + i} B/op\n" for i in range(9)))
+    function("old", "new", column="B/op").plot("plot.svg")
+    drawn = Path("plot.svg").read_text("utf-8")
+    assert "(B/op" in drawn and "(ms" not in drawn and "time (" not in drawn
+
+
+def named_values(values_ms):
+    return [{"name": name, "unit": "ms", "value": ms} for name, ms in values_ms.items()]
+
+
+def test_named_values_are_separate_benchmarks():
+    write_run("old", named_values({"failover": 1900, "write": 2, "snapshot": 300}))
+    write_run("new", named_values({"failover": 5700, "write": 2, "snapshot": 300}))
+    code, report = check()
+    assert code == 3 and "Breached: mean in failover." in report
+
+
+def test_named_values_that_count_their_trials_are_elections():
+    for path, mean_ms in ("old", 200), ("new", 220):
+        times_ms = rounds(mean_ms, 0.2)[NAME]
+        write_run(path, named_values({f"run {i}": ms for i, ms in enumerate(times_ms, 1)}))
+    code, report = check()
+    assert code == 3 and "in measured elections" in report
+
+
+@pytest.mark.parametrize(
+    ("content", "remedy"),
+    [
+        ('window.BENCHMARK_DATA = {"entries": {}}', "split it into runs"),
+        ({"result_columns": ["result"], "results": {"time_vote": [[1.0]]}}, "use asv compare"),
+    ],
+)
+def test_the_histories_of_other_tools_are_refused_by_name(content, remedy):
+    write_run("other.json", content)
+    with pytest.raises(raftfast.InputError, match=remedy):
+        raftfast.check(measured="other.json", save="baseline.json")
+
+
+def test_a_folder_of_plain_files_is_pooled():
+    for folder, mean_ms in ("old", 1900), ("new", 2500):
+        for run in range(3):
+            times_ms = rounds(mean_ms + run, 0.1, size=5)[NAME]
+            write_run(f"{folder}/{run}.csv", "\n".join(["election_ms", *map(str, times_ms)]))
+    assert check()[0] == 3
+    assert [side.trials for side in raftfast.compare("old", "new").sides] == [15, 15]
+    write_run("new/run.txt", go(rounds(2500, 0.1)))
+    with pytest.raises(raftfast.InputError, match="move it out of the folder"):
+        raftfast.check(measured="new", against="old")

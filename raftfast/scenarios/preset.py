@@ -24,7 +24,7 @@ SOURCE_PREFIX = "preset "
 
 _SUFFIX = ".toml"
 _LABEL = re.compile(
-    r"(Source|Left out|Note(?: if [a-z ]+| on old versions)?|Group|Newer|Validated):"
+    r"(Source|Left out|Note(?: if [a-z ]+| on old versions)?|Title|Group|Newer|Validated):"
 )
 _CONDITIONAL = "Note if "
 VALIDATIONS = {
@@ -47,6 +47,7 @@ class About(NamedTuple):
 
     Attributes:
         description: The system or experiment that the preset describes.
+        title: The system and its election timeouts, in one line of the list of presets.
         source: Where the preset's values come from.
         left_out: The behaviour of the real system that the preset does not simulate.
         result_note: A note that is shown below all results of the preset.
@@ -59,6 +60,7 @@ class About(NamedTuple):
     """
 
     description: str
+    title: str
     source: str | None
     left_out: str | None
     result_note: str | None
@@ -231,6 +233,7 @@ def describe(name: str) -> About:
             left_out = base.left_out
     return About(
         description="\n\n".join(description),
+        title=texts.get("Title", name),
         source=source,
         left_out=left_out,
         result_note=texts.get("Note"),

@@ -7,6 +7,7 @@ import operator
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from raftfast._util.arguments import caller_origin
@@ -17,7 +18,7 @@ from raftfast.scenarios.keys.range_parts import RANGES
 from raftfast.scenarios.schema import KEYS
 from raftfast.scenarios.systems import settings
 from raftfast.statistics.metric import Metric
-from .specs.axes import comparable, parse_list
+from .specs.axes import comparable, parse_list, with_relative_paths
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _FORM = re.compile(r"\s*([^\s<>=!]+)\s*([<>=]=?|!=)\s*([^<>=!\s].*?)\s*", re.DOTALL)
@@ -25,6 +26,9 @@ _QUOTED = r""""(?:\\.|[^"\\])*"|'[^']*'"""
 _CONJUNCTION = re.compile(rf"{_QUOTED}|(?<!\S)(and|or)(?!\S)|(&&|\|\|)", re.IGNORECASE)
 _NESTED = re.compile(rf"{_QUOTED}|\{{.*\}}", re.DOTALL)
 _EXAMPLES = "election_ms.p99<1.5s, rate.split_first_term<=1% or cluster.nodes=3,5"
+
+IsTried = Callable[[str, Any], bool]
+"""A function that says whether a sweep gives a key this value at some point."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,14 +74,17 @@ class Condition:
 
 
 def parse_conditions(
-    where: str | Sequence[str], column: Callable[[str], str], keys: Collection[str]
+    where: str | Sequence[str],
+    column: Callable[[str], str],
+    keys: Collection[str],
+    is_tried: IsTried,
 ) -> list[Condition]:
     """Parse filters, which may have units and be joined by "and".
 
     `column` returns the full name of a column. The values of `keys` are written as for -L.
     """
     texts = [where] if isinstance(where, str) else where
-    return [_parse(part, column, keys) for text in texts for part in _split(text)]
+    return [_parse(part, column, keys, is_tried) for text in texts for part in _split(text)]
 
 
 def _split(text: str) -> Iterator[str]:
@@ -94,7 +101,9 @@ def _split(text: str) -> Iterator[str]:
     yield text[start:].strip()
 
 
-def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Condition:
+def _parse(
+    text: str, column: Callable[[str], str], keys: Collection[str], is_tried: IsTried
+) -> Condition:
     match = _FORM.fullmatch(text)
     if match is None or _has_sign(match[3]):
         raise caller_origin("where").wrong(
@@ -111,11 +120,20 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         is_range = shape and (shape.is_range or shape.is_distribution)
         with caller_origin("where").blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
+        values = [_as_swept(value, name, is_tried) for value in values]
+        if sign != "!=" and not all(is_tried(name, value) for value in values):
+            problem = f"the sweep does not try this value; `raftfast export -c {name}` lists them"
+            raise caller_origin("where").wrong(text, problem)
     elif name == "rough":
         values = [_truth(value, text) for value in values]
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
     return Condition(text, name, sign, {comparable(value) for value in values})
+
+
+def _as_swept(value: Any, key: str, is_tried: IsTried) -> Any:
+    """`parse_list` makes file names absolute, but a sweep may keep them relative to its folder."""
+    return value if is_tried(key, value) else with_relative_paths(value, Path.cwd())
 
 
 def _truth(written: str, text: str) -> bool:

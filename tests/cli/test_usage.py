@@ -29,7 +29,6 @@ BAD_USAGE = {
     "key alone": (["run", "--election-ms"], "-p timeouts.election_ms=VALUE?"),
     "no key here": (["presets", "--nodes", "7"], "--nodes: unknown option; the options are -"),
     "format": (["run", "--format", "xml"], "raftfast run: --format: 'xml' is not one of 'table',"),
-    "no trial": (["trace"], "raftfast trace: --trial: missing; see raftfast trace --help"),
     "no file": (["export"], "raftfast export: RESULTS.db: missing;"),
     "no value": (["run", "-n"], "raftfast run: option '-n' requires an argument;"),
     "too much": (["run", "a.toml", "b.toml"], "unexpected extra argument (b.toml);"),

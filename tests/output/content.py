@@ -18,6 +18,7 @@ def assert_says(report, expected, lacks=(), medium=TERMINAL, is_verbose=False):
     the cells of a table, and "/" ends a row."""
     if not isinstance(report, list):
         document = report.document(medium)
+        is_verbose = is_verbose or report.is_verbose
     else:
         document = Document(report)
     report = [document.about, *document.as_text(has_details=is_verbose)]

@@ -70,7 +70,6 @@ def drawn(monkeypatch):
 def test_every_format_of_a_comparison_has_the_figures_of_its_table(line, drawn):
     line = f"compare {line} -n 1000"
     done = run(line, "--plot", "plot.svg", "-o", "rows.csv")
-    assert done.stderr.count("columns running_*") == 1
     document = json.loads(run(line, "--json").stdout)
     sides = sorted(document.get("prices") or document["running"], key=lambda x: x["failover_ms"])
     with open("rows.csv", encoding="utf-8") as file:
@@ -99,8 +98,9 @@ def test_every_format_of_a_comparison_has_the_figures_of_its_table(line, drawn):
 def test_named_metrics_keep_the_plot_of_the_trials_and_the_running_columns(drawn):
     done = run(f"compare {DYNATUNE} -n 200 --metrics p50 --plot plot.svg --format csv -q")
     assert (drawn, done.stderr) == ([], "")
-    (row,) = csv.DictReader(done.stdout.splitlines())
-    assert float(row["running_mean_ms"]) > 0
+    first, *_, last = csv.DictReader(done.stdout.splitlines())
+    assert (first["metric"], last["metric"]) == ("failover_ms", "election_ms.p50")
+    assert last["running_mean_ms"] == first["value"]
 
 
 def test_the_running_columns_are_empty_if_nothing_was_measured():

@@ -22,7 +22,8 @@ from raftfast.scenarios.schema import KEYS, RECORD_KEYS, RECORDS, TABLES, dotted
 
 _HEAD = """\
 # Every key that a scenario can set, with its default. `raftfast strategies` explains the strings.
-# Keys in comments are unset, or alternatives to others."""
+# Keys in comments are unset, or alternatives to others.
+# Title: every key, with its default"""
 _ENTRY = re.compile(r"^(\w+): (.*(?:\n {4}.*)*)", re.MULTILINE)
 _LIMITS = re.compile(r"a (?:whole )?number (?:from|between) (\S+)(?: \(.*?\))? (?:to|and) (.*)")
 _CHOICE = re.compile(r'"[^"]+"')

@@ -51,14 +51,14 @@ def swept():
     ],
 )
 def test_each_operator_selects_the_expected_values(text, holds):
-    each = (condition.holds([1, 2.0, 3]) for condition in parse_conditions(text, str, ()))
+    each = (condition.holds([1, 2.0, 3]) for condition in parse_conditions(text, str, (), None))
     assert [*map(all, zip(*each, strict=True))] == holds
 
 
 @pytest.mark.parametrize("end", ["count", "ratio", "sigma", "shape"])
 def test_a_dimensionless_part_of_a_time_key_rejects_a_unit(end):
     with pytest.raises(raftfast.InputError, match="a number without a unit"):
-        parse_conditions(f"election_ms.{end}<1s", str, ())
+        parse_conditions(f"election_ms.{end}<1s", str, (), None)
 
 
 def test_numbers_are_sorted_by_value_and_before_words():

@@ -134,7 +134,7 @@ def _quantities(text):
             ].high
         )
     )
-    yield lambda: parse_conditions(f"election_ms.p99<{text}", str, ())[0].operand
+    yield lambda: parse_conditions(f"election_ms.p99<{text}", str, (), None)[0].operand
     yield lambda: 1000 * seconds(text)
     yield lambda: lengths_ms(text)[0]
 

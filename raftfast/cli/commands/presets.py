@@ -110,14 +110,13 @@ def _list(presets: Mapping[str, About], lists_all: bool) -> None:
             validated = about.validated or ""
             cells.append([CodeText(name), about.summary, validated])
             validation = VALIDATIONS.get(validated, "")
-            rows.append([name.ljust(name_width), validation.ljust(7), about.summary])
+            rows.append([name.ljust(name_width), validation.ljust(7), about.title])
         terminal += [Heading(heading), Table([], rows, (0, 1, 2), 1, is_prose=True)]
-    meanings = "; ".join(f"{word}: {text}" for text, word in VALIDATIONS.items())
-    terminal.append(Aside(f"The second column shows how a preset was validated ({meanings})."))
-    for alias, name in SHORT_NAMES.items():
-        terminal.append(Aside(f"The name {alias} always means {name}."))
+    notes = ["The second column says what a preset was validated against."]
+    notes += (f"The name {alias} always means {name}." for alias, name in SHORT_NAMES.items())
     if older := len(presets) - len(shown):
-        terminal.append(Aside(f"To list {older} more presets for older versions, add --all."))
+        notes.append(f"To list {older} more presets for older versions, add --all.")
+    terminal.append(Aside(" ".join(notes)))
     document: list[Item] = [Table(["preset", "description", "validated"], cells, (0, 1, 2))]
     terminal.append(
         Aside("For details, run: raftfast presets NAME. To simulate: raftfast run NAME")

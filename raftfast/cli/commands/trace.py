@@ -36,8 +36,8 @@ def _trial(text: str) -> int | str:
     brief=("--trial", "--summary", "--scenario", "-p", "--strategy", "--point", "-s", "--plot"),
     short_help="Replay one trial, event by event.",
     epilog=examples(
+        "raftfast trace etcd --plot election.svg",
         "raftfast trace etcd --trial 7",
-        "raftfast trace etcd --trial worst --summary --plot election.svg",
     ),
 )
 @scenario_options
@@ -46,18 +46,20 @@ def _trial(text: str) -> int | str:
     "--trial",
     type=_trial,
     metavar="K|worst",
-    required=True,
-    help="Trial number, counted from 0, or 'worst' for the slowest trial of the run.",
+    help="Trial number, counted from 0, or 'worst' for the slowest trial of the run.  "
+    "[default: a summary of the slowest trial]",
 )
 @click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
 @plot_options
-def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summary: bool) -> None:
+def command(
+    source: ScenarioSource, run_args: RunOptions, trial: int | str | None, summary: bool
+) -> None:
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
-    With --trial worst, raftfast first runs all trials to find the one with the longest election. If
-    stop.on is "duration", it picks the trial that spent the most time without a leader. The options
-    -n, -j and --progress apply to that search.
+    Without --trial, or with --trial worst, raftfast first runs all trials to find the one with the
+    longest election. If stop.on is "duration", it picks the trial that spent the most time without
+    a leader. The options -n, -j and --progress apply to that search.
 
     The text and table formats give the same output.
     """
@@ -76,6 +78,7 @@ def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summ
         transcript = trace(scenario, result.worst_trial, run_args.seed)
         transcript = replace(transcript, slowest_of=result.trials)
     full_report = TraceReport(transcript)
-    show(TraceReport(transcript, summary), transcript.slowest_of, transcript.seed, full_report)
+    report = TraceReport(transcript, has_terms=summary or trial is None)
+    show(report, transcript.slowest_of, transcript.seed, full_report)
     if transcript.outcome["violations"]:
         raise RunError(f"safety violated in trial {transcript.trial}")

@@ -11,7 +11,7 @@ import math
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
@@ -61,6 +61,7 @@ class Variant(Generic[AnySource]):
         name: The name in JSON and CSV. It is empty for a scenario that has no name.
         label: A shorter name for tables, or an empty string.
         varied: The keys in which the variants differ.
+        values: The text of each key that a list varies, and the name of the base among several.
     """
 
     name: str
@@ -68,16 +69,11 @@ class Variant(Generic[AnySource]):
     scenario: Scenario
     label: str = ""
     varied: tuple[str, ...] = ()
+    values: Mapping[str, str] = field(default_factory=dict)
 
 
-def differing_keys(variants: Sequence[Variant[Any]]) -> tuple[str, ...]:
-    """Return the varied keys that have more than one value."""
-    labels = [variant.label for variant in variants if isinstance(variant.label, KeyLabel)]
-    return tuple(
-        key
-        for key in variants[0].varied
-        if len({label.values.get(short_name(key)) for label in labels}) > 1
-    )
+def key_label_of(texts: Mapping[str, str]) -> KeyLabel:
+    return KeyLabel.of({short_name(key): value_label(key, text) for key, text in texts.items()})
 
 
 def build_sides(
@@ -226,13 +222,16 @@ def _variant(
     scenario = _build_scenario(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
-    label: str = KeyLabel.of(
-        {short_name(key): value_label(key, text) for key, text in texts.items()}
-    )
+    label: str = key_label_of(texts)
     if list(texts) == ["strategy"]:
         name = label = _strategy_name(values["strategy"], base, scenario)
     return Variant(
-        name=name, source=source, scenario=scenario, label=label, varied=(*origin, *varied)
+        name=name,
+        source=source,
+        scenario=scenario,
+        label=label,
+        varied=(*origin, *varied),
+        values=texts,
     )
 
 

@@ -38,6 +38,8 @@ for (const heading of document.querySelectorAll("th")) {
   heading.append(button);
 }
 
+const CELL_MAX = 70; // A longer cell is a sentence, which may wrap.
+const isNarrow = matchMedia("(max-width: 60rem)");
 const fits = (box) => box.scrollWidth <= box.clientWidth;
 
 /** Hide spare columns until the table fits, and return whether any were hidden. */
@@ -70,15 +72,27 @@ function offerAllColumns(box) {
   box.append(button);
 }
 
+/** Try to give each row one line, and return whether that has worked. */
+function fitOnOneLine(box) {
+  const cells = [...box.querySelectorAll("td")];
+  if (isNarrow.matches || cells.some((cell) => cell.textContent.length > CELL_MAX)) return false;
+  for (const step of ["unbroken", "wide", "compact"]) {
+    box.classList.add(step);
+    if (fits(box)) return true;
+  }
+  box.classList.remove("unbroken", "wide", "compact");
+  return false;
+}
+
 function fitTables() {
   for (const box of document.querySelectorAll(".table")) {
-    box.classList.remove("compact", "stacked");
+    box.classList.remove("unbroken", "wide", "compact", "stacked");
     box.querySelector(".more")?.remove();
     for (const cell of box.querySelectorAll("[hidden]")) cell.hidden = false;
-    if (fits(box)) continue;
-    box.classList.add("compact");
+    if (fitOnOneLine(box) || fits(box)) continue;
+    box.classList.add("wide", "compact");
     if (!box.classList.contains("whole") && hideSpareColumns(box)) offerAllColumns(box);
-    if (!fits(box)) stack(box);
+    if (!fits(box) && isNarrow.matches) stack(box);
   }
 }
 

@@ -164,13 +164,14 @@ def draw_in_rows(
     label: Callable[[str], str],
     winners: Sequence[str],
     heading: str,
-    marks_best: bool,
+    is_ranking: bool,
 ) -> Figure:
     """Draw the sides as rows, in the order of `estimates`, and a panel for each metric.
 
     `heading` labels the axis that has the names of the rows. `label` shortens these names.
-    `marks_best` is false if the rows must not read as a ranking.
+    `is_ranking` is false if the sides face different conditions.
     """
+    references = [part.reference for part in compared._by_condition.values() or [compared]]
     results: dict[Row, Result] = {}
     for name, side_estimates in estimates.items():
         result = compared[name]
@@ -178,7 +179,7 @@ def draw_in_rows(
         row = Row(
             label(name),
             side_estimates,
-            is_reference=name == compared.reference,
+            is_reference=name in references,
             remark="no leader" if result.censored == result.trials else "",
             is_custom=strategy is not None and strategy not in all_strategies(),
             is_winner=name in winners,
@@ -205,7 +206,7 @@ def draw_in_rows(
         draw_curves,
         name_of=_panel_title,
         heading=heading,
-        marks_best=marks_best,
+        marks_best=is_ranking,
     )
 
 

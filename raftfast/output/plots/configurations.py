@@ -14,8 +14,9 @@ from raftfast._util.wording import number
 from raftfast._util.wrapping import fill
 from raftfast.scenarios.keys.labels import key_label
 from raftfast.statistics.metric import Metric
-from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
+from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.limits import Limit
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .style import (
     COLOURS,

@@ -504,8 +504,13 @@ def _may_be_best(
     else:  # The table compares the best side with the reference, but with no other side.
         is_like_best = {_REFERENCE: is_like_reference[best]}
 
-    # Without direct tests, a side ties with the best side if the table does not compare the two.
-    ties = direct_ties or [side == best or side not in is_like_best for side in sides]
+    def overlaps_best(side: int) -> bool:
+        if side in is_like_best:
+            return side == best
+        return _overlap(rows[side - 1], rows[best - 1])  # The reference has no row.
+
+    # Without direct tests, the intervals of the differences from the reference decide.
+    ties = direct_ties or [overlaps_best(side) for side in sides]
     tied_by_table = [side for side, is_like in is_like_best.items() if is_like and not ties[side]]
     if tied_by_table and any(row and Metric.of(row.metric).quantile for row in rows):
         # With few trials beyond a percentile, even a large gap can be undecided. The tie then says
@@ -514,3 +519,12 @@ def _may_be_best(
     tied_costs = set(compress(costs, ties))
     highest_cost = max((costs[side] for side in tied_by_table), default=-math.inf)
     return [cost in tied_costs or cost <= highest_cost for cost in costs]
+
+
+def _overlap(row: Comparison | None, other: Comparison | None) -> bool:
+    """Return whether two differences from the reference may be equal."""
+    if row is None or other is None:
+        return True
+    lows = [low for low, _ in (row.shown_ci95, other.shown_ci95) if low is not None]
+    highs = [high for _, high in (row.shown_ci95, other.shown_ci95) if high is not None]
+    return max(lows, default=-math.inf) <= min(highs, default=math.inf)

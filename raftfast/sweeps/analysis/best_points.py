@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Any
 
@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 
 from raftfast._util.arguments import caller_origin
 from raftfast._util.error_messages import Origin, hint, reject_arguments
+from raftfast._util.type_aliases import Progress
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
 from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.scenarios.keys.short_keys import resolve_key
@@ -29,6 +30,7 @@ from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.storage.point_table import DERIVED, NAME, ROUGH
 from .bins import Bins, Span, is_sampled
+from .needless_limit import default_constraints
 from .regions import Region, best_bins, safest
 from .selection import inapplicable_mask, numeric_column, ranked
 
@@ -70,6 +72,8 @@ _BINS_MAX_OF_SEVERAL_KEYS = 5
 
 _RATE_BOUND_MIN = 1e-15
 """`trials_for` computes 1 - bound, which rounding spoils for a smaller bound."""
+
+RECOMMENDED = "recommended"
 
 PointRow = Mapping[str, Any]
 
@@ -202,10 +206,12 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
-                # ROUGH flags results from a small sample. It comes last, so that the columns of
-                # earlier releases keep their positions.
+                # ROUGH flags results from a small sample. The newest columns come last, so that the
+                # others keep their positions.
                 if ROUGH in record:
                     record[ROUGH] = record.pop(ROUGH)
+                if RECOMMENDED in row:
+                    record[RECOMMENDED] = row[RECOMMENDED]
                 records.append(record)
         return records
 
@@ -256,7 +262,12 @@ class _Query:
         self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
 
         # A filter either selects points by a key, or is a constraint on their results.
-        filters = result.conditions(where)
+        self.where = list(where)
+        self.seeks_best_per_group = bool(self.per) and frontier is None and not worst
+        if self.seeks_best_per_group:  # Otherwise, the shortest timeout would nearly always win.
+            named = [row_filter.column for row_filter in result.conditions(where)]
+            self.where += default_constraints(result, [self.by, *named])
+        filters = result.conditions(self.where)
         keys = (*result.keys_swept, *DERIVED)
         self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
         self.has_constraints = len(self.key_filters) < len(filters)
@@ -287,24 +298,27 @@ def best_points(
     per: Sequence[str] = (),
     frontier: str | None = None,
     worst: bool = False,
+    progress: Progress | None = None,
 ) -> BestPoints:
     """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
-    and otherwise ten. `more` are further columns to display.
+    and otherwise ten. `more` are further columns to display. `progress` counts the simulations that
+    decide a filter on rough stall metrics.
     """
     query = _Query(result, by, largest, where, per, frontier, worst)
     _warn_of_inapplicable_columns(result, query, more or ())
     layout = _Layout(result, query, more)
     count = count or _default_count(query.per, query.frontier)
-    seeks_best_per_group = bool(query.per) and query.frontier is None and not worst
+    where = query.where
+    filters = result._filters(where, progress)  # `ranked` reuses the values that this simulates.
 
     with result.unchanging():
         _load_columns(result, query)
         points = ranked(result, query.by, largest=query.largest, where=where)
         groups, places = _groups(result, points, query.per, query.key_filters)
         region_keys = []
-        if seeks_best_per_group:
+        if query.seeks_best_per_group:
             region_keys = _add_regions(result, query, groups, places, points)
             _add_alternatives(result, groups, query.by)
 
@@ -317,6 +331,7 @@ def best_points(
         rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
         without_election = len(result.without_election(query.by))
 
+    _show_deciding_values(result, filters, rows)
     for group, group_points in zip(groups, displayed, strict=True):
         group.rows = [rows[point] for point in group_points]
     has_regions = any(group.region for group in groups)
@@ -339,6 +354,25 @@ def best_points(
         worst=worst,
         is_named=bool(more),
     )
+
+
+def led_by(result: SweepColumns, ranking: BestPoints, recommended: Collection[int]) -> BestPoints:
+    """Move the recommended points to the top of a ranking without groups, and mark their rows."""
+    (group,) = ranking.groups
+    leading = set(recommended)
+    points = sorted(group.points, key=lambda point: point not in leading)
+    rows = _named_rows(result, points[: len(group.rows)], ranking.shown)
+    marked = [{**row, RECOMMENDED: point in leading} for point, row in rows.items()]
+    return replace(ranking, groups=[replace(group, points=points, rows=marked)])
+
+
+def _show_deciding_values(
+    result: SweepColumns, filters: Sequence[Condition], rows: Mapping[int, dict[str, Any]]
+) -> None:
+    """Replace each rough value that left a filter open by the precise value that decided it."""
+    for row_filter in filters:
+        for point in rows.keys() & (row_filter.verdicts or {}).keys():
+            rows[point].update(result._precise.cells(point, row_filter.column))
 
 
 def _whole_key(key: str) -> str:
@@ -399,16 +433,22 @@ def _rows_with_bounds(
     """Return each point's row, with its name and the lower bounds of its unknown results."""
     needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
     needed += layout.ranges + layout.extra + query.filtered_columns
-    derived = [name for name in needed if name not in result.columns]
-    rows = {
-        row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
-        for row in result.rows_of(points, derived)
-    }
+    rows = _named_rows(result, points, needed)
     for name in query.sort_columns + layout.extra:
         cells = [row[name] for row in rows.values()]
         for point, lower_bound in result.table.bounds(name, list(rows), cells).items():
             rows[point][lower_bound_key(name)] = lower_bound
     return rows
+
+
+def _named_rows(
+    result: SweepColumns, points: Sequence[int], needed: Sequence[str]
+) -> dict[int, dict[str, Any]]:
+    derived = [name for name in needed if name not in result.columns and name != NAME]
+    return {
+        row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
+        for row in result.rows_of(points, derived)
+    }
 
 
 def _displayed_keys(

@@ -251,7 +251,7 @@ def test_points_of_a_sweep_can_be_compared(here, capsys, results):
     assert set(groups) == {"redraw", "keep"}
     rows = compare(capsys, results, "--by", "network.loss", "--format", "csv").splitlines()
     assert rows[0].startswith("timeouts.timer,name,metric,reference,")
-    assert len(rows) == 1 + len(groups)
+    assert len(rows) == 1 + len(groups) + len(found["averages"])
     out = compare(capsys, results, "--by", "network.loss")
     assert "each, unpaired" in out
     assert "averages over 2 groups of points" in " ".join(out.split())

@@ -30,16 +30,16 @@ def _csv(*arguments: str) -> list[dict[str, str]]:
 # presets
 
 
-def test_presets_lists_each_with_its_whole_summary() -> None:
+def test_presets_lists_each_in_one_line() -> None:
     text = raftfast("presets", "--all").stdout
     *lines, last = text.splitlines()
     assert "raftfast presets NAME" in last
-    assert "The name etcd always means etcd-3.5." in lines
+    assert "The name etcd always means etcd-3.5." in " ".join(lines)
     rows = text.partition("The second column")[0].splitlines()
     assert sorted(row.split()[0] for row in rows if row[0].islower()) == preset.names()
     assert max(map(len, lines)) <= 80
-    for name in preset.names():
-        assert "".join(preset.describe(name).summary.split()) in "".join(text.split())
+    assert not any(row.startswith(" ") for row in rows)
+    assert all(preset.describe(name).title != name for name in preset.names())
 
 
 @pytest.mark.sampled

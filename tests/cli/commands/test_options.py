@@ -96,10 +96,9 @@ CALLS = [
      {"trials": 7, "reference": "three.toml", "band": 0.01, "correction": "holm", "until": None}),
     (COMPARE, "compare -L cluster.nodes=3,5 --reference 5 -n 9 -s 4 -j 3 --band 2.5% "
      "--correction bh --metrics election_ms.p99,messages --until decided --max-trials 9",
-     {"names": ["cluster.nodes=3", "cluster.nodes=5"], "reference": "cluster.nodes=5", "trials": 9,
+     {"reference": "cluster.nodes=5", "trials": 9,
       "seed": 4, "jobs": 3, "band": 0.025, "correction": "bh", "until": "decided", "max_trials": 9,
       "metrics": ["election_ms.p99", "messages"]}),
-    (COMPARE, "compare paper --strategy mine=low_ms+u", {"names": ["paper", "mine"]}),
     (COMPARE, f"compare paper default -n 2 -j 2 --metrics messages {STALLS}",
      {"stalls": (48, (200, 3000)), "crashes_per_month": 2 * DAYS, "jobs": 2}),
     (POINTS, "compare r.db --by cluster.nodes --reference 5 --band 4 --correction none -j 3 "
@@ -134,8 +133,8 @@ CALLS = [
     ("sweeps.analysis.recommender.recommend", "top r.db --over a,b --by c --where d --largest",
      {"over": ["a", "b"], "by": "c", "where": ("d",), "largest": True}),
     ("cli.commands.results.write_rows",
-     "export r.db -o x.JSONL -c 'trials, digest,trials' --where a",
-     {"form": "jsonl", "columns": ["trials", "digest"], "where": ("a",)}),
+     "export r.db -o x.JSONL -c 'trials, digest,trials' --where 'trials>0'",
+     {"form": "jsonl", "columns": ["trials", "digest"], "where": ("trials>0",)}),
     ("cli.commands.results.write_rows",
      "export r.db -o x.csv --format md", {"form": "md", "columns": []}),
     ("checks.checklist.Checklist.load", "check -n 9 -s 4 --measured a.csv",
@@ -201,10 +200,15 @@ def test_a_violation_in_a_scenario_that_is_compared_with_measured_times_exits_1(
     assert "safety violated" in capsys.readouterr().err
 
 
+def test_the_sides_of_a_comparison_have_their_names(passed):
+    sides = passed(COMPARE, "compare paper --strategy mine=low_ms+u")["sides"]
+    assert [side.name for side in sides] == ["paper", "mine"]
+
+
 def test_one_strategy_applies_to_every_scenario(passed):
     for words in ("paper default", "-L cluster.nodes=3,5"):
         sides = passed(COMPARE, f"compare {words} --strategy slots")["sides"]
-        assert [side.strategy for side in sides] == ["slots", "slots"]
+        assert [side.scenario.strategy for side in sides] == ["slots", "slots"]
     checklist = passed(CHECK, "check --save b.json --strategy slots")["checklist"]
     assert checklist.entries[0].scenario.strategy == "slots"
 

@@ -85,7 +85,7 @@ def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
 
 def test_markdown_begins_with_the_finding_and_escapes_names() -> None:
     name = "name='a|b*c d'"
-    lines = raftfast("run", "-n", "100", "-p", name, "--format", "md").stdout.splitlines()
+    lines = raftfast("run", "-n", "100", "-p", name, "--format", "md", "-v").stdout.splitlines()
     assert lines[0].startswith("**The median election takes ")
     assert r"a\|b\*c d, 5 servers" in lines[0]
     rows = [line for line in lines if line.startswith("|")]
@@ -131,7 +131,8 @@ def test_the_table_fits_80_columns_without_escapes(arguments: tuple[str, ...]) -
 
 
 def test_the_table_has_the_values_of_the_json() -> None:
-    out = raftfast("run", "--preset", "paper", "-n", "20_000").stdout
+    short = raftfast("run", "--preset", "paper", "-n", "20_000").stdout
+    out = raftfast("run", "--preset", "paper", "-n", "20_000", "--verbose").stdout
     document = _json("--preset", "paper", "-n", "20_000")
     entry = document["metrics"]["election_ms"]
     headline = re.search(
@@ -150,6 +151,14 @@ def test_the_table_has_the_values_of_the_json() -> None:
     assert shown is not None
     assert float(shown[1]) == pytest.approx(split, abs=0.005)
 
+    assert f"The first term elects no leader in {shown[1]} % of the trials." in short
+    values, margins = re.search(r"election_ms (.*)\n +margin of error (.*)", short).groups()
+    main = ["mean", "p50", "p99", "p99.9"]
+    assert list(map(float, values.split())) == pytest.approx([entry[x] for x in main], abs=0.051)
+    for name, margin in zip(main, margins.split("%"), strict=False):
+        distance = max(abs(end / entry[name] - 1) for end in entry["ci95"][name])
+        assert 0 <= float(margin) - 100 * distance < 1
+
 
 def test_the_table_explains_censored_trials() -> None:
     out = " ".join(raftfast("run", "-n", "1e4", *LOSSY).stdout.split())
@@ -161,14 +170,14 @@ def test_the_table_explains_censored_trials() -> None:
 
 
 def test_a_healthy_cluster_has_upper_bounds_for_events_that_never_occurred() -> None:
-    out = raftfast("run", "-n", "1000", *STEADY).stdout
+    out = raftfast("run", "-v", "-n", "1000", *STEADY).stdout
     # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
     assert "No new leader was elected in 1,000 trials." in " ".join(out.split())
     rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
     assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
     assert rows["leader changes"] == rows["needless campaigns"]
     assert rows["needless campaigns"].split() == ["0.000", "0.000", "to", "0.004"]
-    markdown = raftfast("run", "-n", "1000", *STEADY, "--format", "md").stdout
+    markdown = raftfast("run", "-v", "-n", "1000", *STEADY, "--format", "md").stdout
     assert "| leader changes | 0.000 | 0.000 to 0.004 |" in markdown
     assert "p99.9" not in markdown  # no times, so no table of them
 
@@ -220,10 +229,10 @@ def test_percentiles_can_describe_any_distribution(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_the_histogram_is_ascii_if_the_encoding_lacks_blocks() -> None:
-    plain = raftfast("run", "-n", "100", env=LATIN).stdout
+    plain = raftfast("run", "-v", "-n", "100", env=LATIN).stdout
     assert "####" in plain
     assert plain.isascii()
-    assert "████" in raftfast("run", "-n", "100").stdout
+    assert "████" in raftfast("run", "-v", "-n", "100").stdout
 
 
 @pytest.mark.slow
@@ -231,7 +240,7 @@ def test_a_name_that_cannot_be_shown_is_escaped() -> None:
     arguments = ["run", "-n", "9", "-p", "name='π'"]
     done = raftfast(*arguments, env=LATIN)
     assert done.returncode == 0
-    assert done.stdout.startswith("\\u03c0\n")
+    assert done.stdout.startswith("\\u03c0: ")
 
 
 # Violations.
@@ -330,7 +339,7 @@ def test_piping_the_output_into_head_works() -> None:
     done = subprocess.run(
         command, shell=True, capture_output=True, text=True, check=True, env=environment()
     )
-    facts = "5 servers, leader crash, election timeout 150 to 300 ms; 100 trials, seed 1\n"
+    facts = "5 servers, leader crash, election timeout 150 to 300 ms; 100 trials, seed 1;\n"
     assert done.stdout == facts
     assert without_advice(done.stderr) == ""
 

@@ -175,7 +175,8 @@ def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
         for row in every
         if row["rate.split_first_term"] <= 0.05 and row["messages.mean"] < limit
     ]
-    assert found == expected
+    # The filters change the recommendation, and so the order.
+    assert {row["point"] for row in found} == {row["point"] for row in expected}
     assert 0 < len(found) < 9
     shown = raftfast("top", swept, "-n", "1", "-c", "p50", *conditions).stdout.splitlines()
     title = shown.index(f"The fastest of {len(found)} individual points, by election_ms.p99")
@@ -195,7 +196,7 @@ def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
         ("cluster.nodes=3,10", 8),
         ("timeouts.election_ms=[150, 300]", 8),
         ("network.loss=0", 8),
-        ("cluster.nodes=4", 0),
+        ("cluster.nodes!=3,9,10,11", 0),
     ],
 )
 def test_points_can_be_filtered_by_value(swept: str, condition: str, points: int) -> None:

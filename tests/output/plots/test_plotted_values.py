@@ -123,7 +123,7 @@ def test_the_frontier_connects_non_dominated_scenarios_and_omits_far_slower_ones
     trade_offs = [
         Price(x, Expectation(ms, 0, rate, 0), by) for x, (ms, rate, by) in results.items()
     ]
-    (axes,) = trade_off.draw_frontier(trade_offs, "", "").axes
+    (axes,) = trade_off.draw_frontier({"": trade_offs}, "", "").axes
     assert lines(axes) == [[[5, 0.3], [0.01, 0.9]], [[5, 0.3]], [[0.01, 0.9]], [[8, 0.95]]]
     assert [line.get_fillstyle() for line in axes.lines[1:]] == ["full", "full", "none"]
     assert {x.get_text(): x.xy for x in axes.texts}["c"] == (8, 0.95)

@@ -59,11 +59,10 @@ def names(draw):
 
 def checked_text(result):
     """Assert what holds for every report, and return its text."""
-    items = [
-        item
-        for section in report(result).document(Medium.terminal(80)).as_text(has_details=True)
-        for item in section
-    ]
+    verbose = report(result)
+    verbose.is_verbose = True
+    sections = verbose.document(Medium.terminal(80)).as_text(has_details=True)
+    items = [item for section in sections for item in section]
     tables = [item for item in items if isinstance(item, Table)]
     cells = " ".join(cell for one in tables for row in one.rows for cell in row)
     shown = [*map(float, NUMBER.findall(cells))]

@@ -10,6 +10,12 @@ from raftfast.output.reports.run import RunReport, quantile_table, statistic_row
 from tests.output.content import assert_says
 
 
+def verbose_report(*arguments):
+    report = RunReport(*arguments)
+    report.is_verbose = True
+    return report
+
+
 @pytest.mark.usefixtures("cold_start")
 def test_censored_trials_are_counted_and_explained():
     stop = {"limit_ms": 180, "on": "leader"}
@@ -17,11 +23,13 @@ def test_censored_trials_are_counted_and_explained():
     times = result.samples["election_ms"]
     cut, mean = np.isnan(times).sum(), np.nan_to_num(times, nan=180).mean()
     expected = f"""Interrupted after 40 of 90 trials. The median ... but {2.5 * cut:.2f} % do not
-        finish within 180 ms. ... p99 | > 180.0 ms ... election_ms | > {mean:.1f} | ... | > 180 /
+        finish within 180 ms. ... election_ms | > {mean:.1f} | ... | > 180 / ... p99 | > 180.0 ms
         ... censored | {2.5 * cut:.2f} % ... is a lower bound"""
-    assert_says(RunReport(result, 90, ["election_ms.p99"]), expected)
+    assert_says(verbose_report(result, 90, ["election_ms.p99"]), expected)
     result = raftfast.run({"stop": {**stop, "limit_ms": 160}}, trials=40)
-    assert_says(RunReport(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a")
+    assert_says(
+        verbose_report(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a"
+    )
 
 
 def test_a_steady_run_reports_the_time_between_incidents():
@@ -37,17 +45,17 @@ def test_a_steady_run_reports_the_time_between_incidents():
         {most}. ... its lease {lost:.0f} times in 3 trials,
         ... for {time(away / lost)} on average. This excludes crashes. ...
         leader changes | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
-    assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
+    assert_says(verbose_report(result), expected, ["worst trial", "--preset", "No server stalls"])
     result = result.extended(30)
     every_s = 200 / result["lost_leases.mean"]
-    assert_says(RunReport(result), f"its lease every {duration(every_s)},")
+    assert_says(verbose_report(result), f"its lease every {duration(every_s)},")
 
 
 def test_only_the_nine_most_frequent_winners_are_listed():
     timeouts = {"formula": "150 + 5 * (10 - server)"}
     result = raftfast.run({"cluster": {"nodes": 11}, "timeouts": timeouts}, trials=20)
     wins = np.bincount(result.samples["leader"].astype(int), minlength=11)
-    assert_says(RunReport(result), f"server 10 | {5 * wins[10]:.2f} % |", ["server 8 |"])
+    assert_says(verbose_report(result), f"server 10 | {5 * wins[10]:.2f} % |", ["server 8 |"])
 
 
 def test_the_ends_of_intervals_stay_in_their_order():
@@ -71,6 +79,6 @@ def test_the_table_omits_a_single_leader_change_only_if_it_is_the_measured_elect
     stop = {"on": "duration", "duration_ms": 2000}
     crash = {"do": "crash", "who": "leader", "at_ms": 1000}
     result = raftfast.run({"scenario": {"event": [crash]}, "stop": stop}, trials=3)
-    assert_says(RunReport(result), "leader changes | 1.00 |")
+    assert_says(verbose_report(result), "leader changes | 1.00 |")
     result = raftfast.run({"scenario": {"kind": "leader-crash"}, "stop": stop}, trials=3)
-    assert_says(RunReport(result), "available |", ["leader changes |"])
+    assert_says(verbose_report(result), "available |", ["leader changes |"])

@@ -108,7 +108,7 @@ def test_every_command_knows_the_metrics(tmp_path):
     ],
 )
 def test_run_shows_who_wins_if_the_servers_differ(words, is_shown):
-    done = command("run", "-n", "50", *words.split())
+    done = command("run", "-v", "-n", "50", *words.split())
     assert (done.returncode, "won by" in done.stdout) == (0, is_shown), done
 
 

@@ -10,10 +10,10 @@ from scipy.stats import norm
 
 from raftfast.output.reports.sweep.recommendation_text import RecommendationText
 from raftfast.output.reports.sweep.tied_sweep import tied_sweep
-from raftfast.sweeps.analysis.decision.cells import NEEDLESS
 from raftfast.sweeps.analysis.decision.close_calls import narrow_miss, narrow_pass
 from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
 from raftfast.sweeps.analysis.decision.ties import find_ties
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from tests.support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
 
 ADAPTIVE = {"metric": "election_ms.p99", "precision": 0.01, "max_trials": 4000}

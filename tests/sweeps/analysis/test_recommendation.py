@@ -140,7 +140,7 @@ def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
     recommendation = grid.recommend("mean", where="election.low>100 and latency=9")
     assert (recommendation.setting, recommendation.points.shape) == ({TIMEOUT: [150, 300]}, (2, 2))
     assert not recommendation.limits
-    assert "because no finished point has nodes=4" in words(grid.recommend(where="nodes=4"))
+    assert "because no finished point has nodes>11" in words(grid.recommend(where="nodes>11"))
 
 
 @pytest.mark.slow

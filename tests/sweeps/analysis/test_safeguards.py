@@ -21,7 +21,7 @@ def advice(scenario, vary, **options):
 def test_without_stalls_the_current_timeout_is_the_shortest():
     setting, text = advice("etcd", TIMEOUTS)
     assert setting == {"election-timeout": 1000}
-    assert "the current election-timeout = 1000 sets the shortest timeout" in text
+    assert "the current election-timeout = 1000 sets the minimum margin" in text
     assert "below the current margin; tolerates 350 ms" in text
     assert "Try" not in text
 

@@ -10,8 +10,8 @@ from raftfast.runs.long_run.stalls import scenario_stall_rates
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import is_unbounded
 from raftfast.scenarios.variations.shared_faults import without_fault
-from raftfast.sweeps.analysis.decision.cells import NEEDLESS
 from raftfast.sweeps.analysis.decision.problems import sampled_points
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.stalling_clusters import stalling_scenario
 from .configuration_names import ConfigurationNames

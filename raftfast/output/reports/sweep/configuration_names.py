@@ -15,10 +15,11 @@ from raftfast.output.reports.metrics import listed, rate_name
 from raftfast.scenarios.keys.range_parts import PART_KEYS, timeout_range
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.statistics.metric import Metric
-from raftfast.sweeps.analysis.decision.cells import NEEDLESS, is_time
+from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.configurations import is_condition
 from raftfast.sweeps.analysis.decision.limits import Estimates, Limit
 from raftfast.sweeps.analysis.decision.problems import WorstProblem
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .point_cells import text, value_texts
 
@@ -52,12 +53,25 @@ class ConfigurationNames:
         """The keys that a reader must configure. A range replaces its parts, unless the range also
         depends on the condition."""
         recommendation = self.recommendation
-        if any(
-            key in ("preset", "file") or not is_condition(key) for key in recommendation.conditions
-        ):
+        has_parts = any(key in PART_KEYS for key in recommendation.choices)
+        if not has_parts or not all(map(is_condition, recommendation.conditions)):
+            return list(recommendation.choices)
+        if not self._has_same_ranges():
             return list(recommendation.choices)
         keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in recommendation.choices)
         return list(dict.fromkeys(keys))
+
+    def _has_same_ranges(self) -> bool:
+        """Return whether the swept parts give the same ranges in every preset and file."""
+        recommendation = self.recommendation
+        if {"preset", "file"}.isdisjoint(recommendation.conditions):
+            return True
+        keys = {PART_KEYS[key][0] for key in recommendation.choices if key in PART_KEYS}
+        points = recommendation.points[recommendation.decision.order[0]]
+        tables = [
+            recommendation.spec.table("timeouts", point) for point in points[points >= 0].tolist()
+        ]
+        return all(len({tuple(timeout_range(table, key)) for table in tables}) == 1 for key in keys)
 
     @cached_property
     def conditions(self) -> list[str]:

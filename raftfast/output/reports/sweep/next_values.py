@@ -59,7 +59,7 @@ class NextValues:
         """Suggest the values between the winner and a rejected or invalid neighbour."""
         if not self._is_worth_another_sweep or lacks_stability(self.recommendation):
             return []
-        if not self._gaps:
+        if self.recommendation.is_refined or not self._gaps:
             return []
         key = self._gaps[0].key
         ends = min(gap.low for gap in self._gaps), max(gap.high for gap in self._gaps)
@@ -76,8 +76,9 @@ class NextValues:
     @cached_property
     def refinement(self) -> Refinement | None:
         """What --refine would do, if that may clearly improve this recommendation."""
-        # --refine judges only by the default metric and constraints.
-        if self.recommendation.is_default:
+        # --refine judges only by the default metric and constraints. A second refinement would
+        # find values that differ only by noise.
+        if self.recommendation.is_default and not self.recommendation.is_refined:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
                 # `gain` is the largest fraction by which the winner is slower than the neighbour,

@@ -79,8 +79,9 @@ def test_a_star_marks_the_better_side():
     assert marks(row()) == ["", "*"]
     assert marks(row(value=110.0, ci95=(8.0, 12.0), verdict="higher")) == ["*", ""]
     assert marks(row(value=99.0, ci95=(-5.0, 3.0), **undecided)) == ["", ""]
-    # Only a direct test can tell two scenarios apart, even if their intervals do not overlap.
-    assert marks(row(), row(value=97.0, ci95=(-5.0, -1.0))) == ["", "*", "~"]
+    # Without a direct test, two scenarios tie if the intervals of their differences overlap.
+    assert marks(row(), row(value=97.0, ci95=(-5.0, -1.0))) == ["", "*", ""]
+    assert marks(row(), row(value=93.0, ci95=(-9.0, -5.0))) == ["", "*", "~"]
 
 
 def marks(*rows):

@@ -166,7 +166,6 @@ def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, 
     "line",
     [
         *(f"sweep distant.db --format {form}" for form in ("csv", "json", "md")),
-        *(f"top distant.db --format {form}" for form in ("csv", "json")),
         *(f"top distant.db {x}" for x in ("--per latency", "--worst", "--importance")),
     ],
 )
@@ -366,9 +365,7 @@ def test_a_narrow_table_keeps_the_keys_and_the_worst_value(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
     axes = "-L election-timeout=1000,2000 -L heartbeat-interval=50,100 -P latency=1..9"
     text = printed(folder, f"{SWEEP} {axes} -n 5")
-    assert re.search(
-        r"best +worst.*\n +timeout +interval +case +case.*\n(?: .*\n)?> +1000 +\d+0 ", text
-    )
+    assert re.search(r"worst.*\n +timeout +interval +case .*\n(?:[ x].*\n)?> +1000 +\d+0 ", text)
 
 
 @pytest.mark.slow
@@ -428,24 +425,20 @@ def test_the_recommendation_has_three_sentences_and_one_next_command(distant, st
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("axes", "options", "remedy"),
+    ("axes", "options", "recommends"),
     [
-        (TIMEOUTS, "-o best.JSON", "add --over ''"),
-        (f"{TIMEOUTS} {FAULTS}", "--format csv", "add --over under"),
-        (f"{TIMEOUTS} -L nodes=3", "--json --per nodes", "replace --per with --over cluster.nodes"),
-        (TIMEOUTS, "-o best.md", None),
-        (TIMEOUTS, "--json --worst", None),
-        (FAULTS, "--json", None),
+        (TIMEOUTS, "", True),
+        (f"{TIMEOUTS} {FAULTS}", "", True),
+        (f"{TIMEOUTS} {FAULTS}", "--over under", True),
+        (f"{TIMEOUTS} -L nodes=3", "--per nodes", None),
+        (TIMEOUTS, "--worst", None),
+        (FAULTS, "", None),
     ],
 )
-def test_ranked_points_in_csv_and_json_lead_to_the_recommendation(tmp_path, axes, options, remedy):
+def test_json_begins_with_the_recommendation_if_there_is_one(tmp_path, axes, options, recommends):
     printed(tmp_path, f"{SWEEP} {axes} -n 20 -o s.db --json")
-    stderr = run_command("top", "s.db", *options.split(), cwd=tmp_path).stderr
-    assert re.findall("for the recommendation, (.*)", stderr) == ([remedy] if remedy else [])
-    if remedy:
-        over = remedy[remedy.index("--over") :]
-        done = run_command(*shlex.split(f"top s.db --json {over}"), cwd=tmp_path)
-        assert (json.loads(done.stdout)[0]["recommended"], done.stderr) == (True, "")
+    done = run_command("top", "s.db", "--json", *options.split(), cwd=tmp_path)
+    assert (json.loads(done.stdout)[0].get("recommended"), done.stderr) == (recommends, "")
 
 
 @pytest.mark.slow

@@ -1,24 +1,23 @@
-"""Strategies that are crossed with a condition have no winner, and equal rates look equal."""
+"""Strategies are judged within each condition, and equal rates look equal."""
 
 import json
-import re
 import shlex
 
 import pytest
+from matplotlib.text import Text
 
 import raftfast
+from raftfast.output.reports.compare.conditions import report_on_scenarios
 from raftfast.output.reports.compare.report import ComparisonReport
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as command
 from tests.support.figures import assert_fits
-from tests.support.next_steps import PRINTED
 
 pytestmark = [
     pytest.mark.skipif(not HAS_COMPILED, reason="needs years of heartbeats"),
     pytest.mark.usefixtures("rough_rates", "short_runs"),
 ]
 
-WINNER = re.compile(r"best|fastest|shortest|sooner|ominated|\*\d")
 TWO = "--strategy uniform,exponential-backoff"
 FILES = {
     "own.toml": 'preset = "paper"\n[timeouts]\nformula = "low_ms + k*u"\nparameters = { k = 50 }',
@@ -50,6 +49,8 @@ def printed(tmp_path):
         f"paper {TWO} -L nodes=3,5 --stalls 1/day --stall-ms 100..900",
         f"paper etcd --file three.toml {TWO} -L loss=0,0.01",
         f"three.toml seven.toml --preset paper {TWO} -L latency=1,9",
+        f"paper etcd {TWO}",
+        f"three.toml seven.toml {TWO}",
         f"paper {TWO} -L scenario=deaf,flaky-link",
         "paper -L nodes=3,5 -L strategy=uniform,rotating-followers",
         "paper -L nodes=3,5 -L 'formula=150+u*50,150+u*200'",
@@ -59,49 +60,46 @@ def printed(tmp_path):
         f"paper -p 'formula=150+u*50' {TWO} -L latency=1,9",
     ],
 )
-def test_the_report_gives_a_sweep_of_the_same_variants_instead_of_a_winner(
-    sides, printed, tmp_path
-):
+def test_each_condition_has_its_own_reference_and_verdict(sides, printed, tmp_path):
     text = printed(f"compare {sides} -n 40 -o compared.json")
-    verdict = PRINTED.sub("", text[text.index("No winner is named") :])
-    assert not WINNER.search(verdict.replace("u*", ""))
-
-    (sweep,) = PRINTED.findall(text)
-    assert ("--stalls" in sweep) == ("--stalls" in sides)
-    printed(sweep.replace("\\\n", "") + " -o s.db")
     compared = json.loads((tmp_path / "compared.json").read_text("utf-8"))
-    with raftfast.SweepResult.open(tmp_path / "s.db") as result:
-        swept = [row["digest"] for row in result.rows()]
-    assert sorted(swept) == sorted(side["digest"] for side in compared["sides"])
+    references = {row["condition"]: row["reference_name"] for row in compared["comparisons"]}
+    assert len(set(references.values())) == len(references) > 1
+    assert all(f"\n{condition}: " in text for condition in references)
+    compared_names = {row["name"] for row in compared["comparisons"]}
+    names = [side["name"] for side in compared["sides"]]
+    assert sorted(names) == sorted([*references.values(), *compared_names])
+
+
+def test_the_reference_has_its_strategy_in_every_condition():
+    vary = {"strategy": ["uniform", "exponential-backoff"], "latency": [1, 9]}
+    names = [side.name for side in raftfast.compare("paper", vary=vary, trials=5).sides]
+    rows = raftfast.compare("paper", vary=vary, trials=5, reference=names[-1]).rows()
+    assert {row["reference_name"] for row in rows} == {names[1], names[3]}
 
 
 @pytest.mark.parametrize(
     "sides",
     [
-        f"paper etcd {TWO}",
-        f"three.toml seven.toml {TWO}",
         f"paper {TWO} -L election_ms=150..300,300..600",
         f"paper {TWO} -L latency=9",
         "paper -L strategy=uniform -L latency=1,9",
         "own.toml three.toml -L latency=1,9",
     ],
 )
-def test_other_comparisons_keep_their_verdicts(sides, printed):
-    text = printed(f"compare {sides} -n 40")
-    assert "No winner" not in text
-    assert "raftfast sweep" not in text
+def test_other_comparisons_have_one_reference(sides, printed):
+    assert "condition" not in printed(f"compare {sides} -n 40 --format csv")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stalls", [None, (0, 0), (1, (100, 900))])
-def test_no_plot_marks_a_winner(stalls):
+def test_the_plot_tells_the_conditions_apart(stalls):
     vary = {"strategy": ["uniform", "half=low_ms*(1+u)/2"], "latency": [1, 5, 9]}
     compared = raftfast.compare("paper", vary=vary, stalls=stalls, trials=200)
-    figure = ComparisonReport(compared).figure()
+    figure = report_on_scenarios(compared).figure()
     assert_fits(figure)
-    texts = [text.get_text() for text in figure.texts] + [figure.axes[0].get_title("left")]
-    assert not WINNER.search(" ".join(texts))
-    assert all(label.get_fontweight() != "bold" for label in figure.axes[0].get_yticklabels())
+    texts = " ".join(text.get_text() for text in figure.findobj(Text))
+    assert all(f"latency_ms={latency}" in texts for latency in vary["latency"])
 
 
 @pytest.mark.slow
@@ -116,15 +114,11 @@ def test_the_trade_off_plot_does_not_magnify_equal_rates():
 
 
 @pytest.mark.sampled
-@pytest.mark.follows("vary the same keys with")
 @pytest.mark.parametrize("names", [(), ("a", "b", "c", "d")])
-def test_a_comparison_in_python_refers_to_the_function(names):
+def test_a_comparison_in_python_has_a_verdict_for_each_condition(names):
     vary = {"strategy": ["uniform", "exponential-backoff"], "latency": [1, 9]}
     text = str(raftfast.compare("paper", vary=vary, names=names, trials=40))
-    assert "`raftfast.sweep`" in text
-    assert not WINNER.search(text)
-    with raftfast.sweep("paper", vary=vary, trials=40) as result:
-        assert "Use strategy = " in str(result.recommend())
+    assert "latency_ms=1: " in text and "latency_ms=9: " in text
 
 
 @pytest.mark.usefixtures("cold_start")

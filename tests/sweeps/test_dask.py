@@ -248,20 +248,22 @@ def test_the_threads_of_a_worker_do_not_mix_their_points():
 
 @pytest.mark.slow
 @pytest.mark.follows("needs --executor dask", "start some with `dask worker")
-def test_the_advice_leads_from_a_bare_scheduler_to_a_sweep():
+def test_the_advice_leads_from_a_bare_scheduler_to_a_sweep_on_all_cores():
+    from dask.system import CPU_COUNT
     from distributed import LocalCluster
 
     with LocalCluster(n_workers=0, host="127.0.0.1", dashboard_address="127.0.0.1:0") as empty:
         words = ["sweep", "-L", "nodes=3,5", "-n", "5", "--scheduler", empty.scheduler_address]
         words += run_command(*words).stderr.partition("needs")[2].split()
         suggested = run_command(*words).stderr.split("`")[1].split()
-        local = ["--no-nanny", "--host=127.0.0.1", "--dashboard-address=127.0.0.1:0"]
+        local = ["--host=127.0.0.1", "--dashboard-address=127.0.0.1:0"]
         with subprocess.Popen([sys.executable, "-m", *suggested, *local]) as worker:
             try:
-                _await_workers(empty.scheduler_address, 1)
+                _await_workers(empty.scheduler_address, CPU_COUNT)
+                assert set(empty.get_client().nthreads().values()) == {1}
                 assert run_command(*words).returncode == 0
             finally:
-                worker.kill()
+                worker.terminate()  # Unlike killing, this also ends its child processes.
 
 
 @pytest.mark.slow

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from raftfast.runs.long_run.stability import NEEDLESS_MAX
+from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.columns import SweepColumns
 

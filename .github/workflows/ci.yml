@@ -17,7 +17,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.14", "3.15"]
+        include: # The other steps do not depend on the version of Python, so they run once.
+          - { python: "3.11", steps: "" }
+          - { python: "3.14", steps: readme tests installs }
+          - { python: "3.15", steps: readme tests installs }
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -29,7 +32,7 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: sudo apt-get update && sudo apt-get install -y valgrind
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}
         env:
           RAFTFAST_REQUIRE_VALGRIND: "1"
 

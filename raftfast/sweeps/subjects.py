@@ -11,7 +11,7 @@ look for problems in it. A *subject* is the scenario with the options for these 
 from __future__ import annotations
 
 import random
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -21,11 +21,13 @@ from raftfast.runs.problems import warn_before_trials
 from raftfast.runs.repeatable import warn_if_unrepeatable
 from raftfast.statistics.histograms.histograms import Histograms
 from .heartbeats import first_rounded
+from .part import Part
 from .specs.spec import Spec
-from .storage.store import Store
 
 _POINTS_PER_TABLE_MAX = 20
 _SAMPLE_SIZE = 50
+
+_FinishedTrials = Callable[[int], Part | None]
 
 
 def point_subject(spec: Spec, point: int, claim: Claim = "trials") -> Subject:
@@ -41,7 +43,7 @@ def point_subjects(
     spec: Spec,
     points: Iterable[int],
     claim: Claim = "trials",
-    store: Store | None = None,
+    finished_trials: _FinishedTrials | None = None,
     depth: Depth = Depth.TRIALS,
     *,
     drawing_timeouts: Collection[int] = (),
@@ -53,17 +55,17 @@ def point_subjects(
         except InputError:  # An invalid point of a large sweep has no results anyway.
             continue
         subject.draws = point in drawing_timeouts
-        if store is not None:
+        if finished_trials is not None:
             subject.depth = depth
-            subject.read_trials = partial(_stored_trials, store, point)
+            subject.read_trials = partial(_stored_trials, finished_trials, point)
         subjects[f"point {point}"] = subject
     return subjects
 
 
-def _stored_trials(store: Store, point: int) -> Histograms | None:
+def _stored_trials(finished_trials: _FinishedTrials, point: int) -> Histograms | None:
     with suppress(RaftfastError):  # The results file may be closed by the time a report prints.
-        finished_trials = store.whole(point)
-        return None if finished_trials is None else finished_trials.histograms()
+        trials = finished_trials(point)
+        return None if trials is None else trials.histograms()
     return None
 
 

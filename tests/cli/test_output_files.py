@@ -158,7 +158,7 @@ def test_a_failed_check_keeps_the_baseline_that_it_was_compared_with(folder):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("release", ["cb37d80", "517e820"])
+@pytest.mark.parametrize("release", ["0.5.0", "0.14.0"])
 @pytest.mark.parametrize(
     "line",
     [

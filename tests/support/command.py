@@ -21,13 +21,13 @@ ROOT = Path(__file__).resolve().parents[2]
 COMMAND = [sys.executable, "-m", "raftfast"]
 
 _NOTHING: Mapping[str, str] = MappingProxyType({})
-_UNSET = ("NO_COLOR", "FORCE_COLOR", "PYTHONIOENCODING", "COLUMNS")
+TERMINAL_VARIABLES = ("NO_COLOR", "FORCE_COLOR", "PYTHONIOENCODING", "COLUMNS", "LINES")
 _ADVICE = re.compile(r"raftfast: this is the interpreted backend.*\r?\n")
 
 
 def environment(changes: Mapping[str, str] = _NOTHING) -> dict[str, str]:
     """Return the environment without the variables that change the output, plus `changes`."""
-    env = {key: value for key, value in os.environ.items() if key not in _UNSET}
+    env = {key: value for key, value in os.environ.items() if key not in TERMINAL_VARIABLES}
     path = os.pathsep.join(filter(None, [str(ROOT), env.get("PYTHONPATH")]))
     return {**env, "PYTHONPATH": path, "PYTHONUTF8": "1", **changes}
 

@@ -180,7 +180,7 @@ def test_the_unfinished_block_of_every_worker_is_stored_and_counted(tmp_path, mo
 
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
-@pytest.mark.parametrize("has_events", [True, False], ids=["current", "stored by cb37d80"])
+@pytest.mark.parametrize("has_events", [True, False], ids=["current", "stored by 0.5.0"])
 def test_an_interrupted_block_is_continued(tmp_path, monkeypatch, has_events):
     spec, path = {"trials": 60, "sweep": {"cluster.nodes": [5]}}, tmp_path / "s.db"
     run, stopped, counts = Worker.run, threading.Event(), []

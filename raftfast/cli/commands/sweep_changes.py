@@ -27,7 +27,7 @@ def new_sweep_advice(
     with SweepResult.open(path) as stored:
         parts = stored.spec.parts
         has_samples = stored.has_samples
-        stalls = stored._store.meta.stalls()
+        stalls = stored.stall_options
     if not _is_command_known(parts):
         return "repeat the original sweep with your changes and another -o file"
 

@@ -2,7 +2,7 @@
 
 The released formats are 2 and 3 (0.1), 6 (0.2 to 0.5), 7 (0.6) and 8 (since 0.7).
 
-Adding a metric requires no change here, because older files get empty columns for it automatically.
+A new measurement requires no change here, because older files get empty columns for it.
 For any other change, add a function like `_from_format_2`.
 """
 

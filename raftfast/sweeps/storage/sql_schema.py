@@ -19,11 +19,11 @@ from raftfast.sweeps.part import Part
 APPLICATION = 0x52414654
 """The SQLite application_id of a results file: "RAFT" in ASCII."""
 
-_COLUMNS_OF_3 = 17
+FORMAT = 8
+"""The format number of results files, stored as SQLite's user_version."""
 
-FORMAT = 3 + len(COLUMNS) - _COLUMNS_OF_3
-"""The format number of results files, stored as SQLite's user_version. Since format 3, each new
-measurement raises the number by one."""
+MEASUREMENTS_BY_FORMAT = {2: 17, 3: 17, 4: 18, 5: 19, 6: 20, 7: 21, 8: 22}
+"""The number of measurements that each format stores. A new measurement needs a new format."""
 
 WITH_RECIPE = 10_000
 """This is added to the format number if the file holds a sample's recipe instead of its values."""
@@ -91,7 +91,7 @@ def result_table(header: Sequence[str]) -> str:
 
 def stored_metrics(version: int) -> tuple[str, ...]:
     """Return the metrics stored in a given format version. Newer metrics are always appended."""
-    columns = COLUMNS[: _COLUMNS_OF_3 + max(version - 3, 0)]
+    columns = COLUMNS[: MEASUREMENTS_BY_FORMAT[version]]
     return tuple(name for name in rows.METRICS if name in columns)
 
 

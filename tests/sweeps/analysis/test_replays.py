@@ -81,8 +81,8 @@ def replayed(size, trials, events):
         point: SimpleNamespace(point=point, trials=count, events=events)
         for point, count in enumerate(trials)
     }
-    store = SimpleNamespace(whole=wholes.get, has_samples=lambda: False)
-    scores = PointScores(store, SimpleNamespace(size=size), Metric.of("election_ms.mean"))
+    file = SimpleNamespace(finished_trials=wholes.get, has_samples=False)
+    scores = PointScores(file, SimpleNamespace(size=size), Metric.of("election_ms.mean"))
     points = []
     scores._replayed = lambda whole, _: points.append(whole.point)
     scores.of([0, 1], may_replay=True)

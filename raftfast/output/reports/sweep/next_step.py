@@ -75,7 +75,7 @@ class NextCommands:
 
     @property
     def _path(self) -> str:
-        return self.recommendation.result._store.path
+        return self.recommendation.result.path
 
     @cached_property
     def _code_names(self) -> list[str]:

@@ -17,7 +17,7 @@ from raftfast.statistics.metric import Metric
 from raftfast.statistics.paired_effects import Scores, trial_scores
 from raftfast.sweeps.part import DIGEST_BYTES, Part
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.store import Store
+from raftfast.sweeps.storage.sweep_file import SweepFile
 
 _EVENTS_MIN, _EVENTS_MAX = 5e7, 5e8
 _EVENTS_FRACTION = 0.02
@@ -30,17 +30,17 @@ _STORED_MAX = 20 * BLOCK
 class PointScores:
     """The scores (see `statistics.paired_effects`) of one metric at the points of a sweep."""
 
-    def __init__(self, store: Store, spec: Spec, metric: Metric) -> None:
-        self._store = store
+    def __init__(self, file: SweepFile, spec: Spec, metric: Metric) -> None:
+        self._file = file
         self._spec = spec
         self._metric = metric
-        self._whole = cache(store.whole)
+        self._whole = cache(file.finished_trials)
         self._scores: dict[int, Scores | None] = {}
         self._events = 0
 
     @cached_property
     def has_samples(self) -> bool:
-        return self._store.has_samples()
+        return self._file.has_samples
 
     def of(self, points: Sequence[int], *, may_replay: bool) -> list[Scores | None] | None:
         """Return the scores of the same trials at each point, or None if they are unavailable."""
@@ -72,14 +72,14 @@ class PointScores:
     def _stored(self, whole: Part) -> Columns | None:
         trials = Columns()
         wanted = min(whole.trials, _STORED_MAX)
-        for first, count, packed in self._store.samples(whole.point):
+        for first, count, packed in self._file.packed_samples(whole.point):
             is_next = first == trials.trials
             if is_next and first < wanted and count <= BLOCK:
                 try:
                     trials.add(first, unpack_samples(packed, count))
                 except ValueError as error:
                     problem = f"samples of point {whole.point}: {error}"
-                    raise self._store.file.damaged(problem) from None
+                    raise self._file.damage_error(problem) from None
         return trials if trials.trials == wanted else None
 
     def _replayed(self, whole: Part, events_max: float) -> Columns | None:

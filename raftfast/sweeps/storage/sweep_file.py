@@ -1,0 +1,90 @@
+"""What a results file says about its sweep, apart from the rows. Analysis and reports ask here."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from typing import Any
+
+from raftfast.errors import InputError
+from raftfast.sweeps.part import Part
+from .store import Store
+
+
+class SweepFile:
+    """The base class of `SweepResult` that owns the open results file."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+
+    @property
+    def path(self) -> str:
+        """The path of the results file, or ":memory:"."""
+        return self._store.path
+
+    @property
+    def failures(self) -> dict[int, str]:
+        """The error message of each failed point, keyed by point number."""
+        return self._store.failures()
+
+    @property
+    def has_samples(self) -> bool:
+        """Whether the sweep kept the measurements of any individual trial."""
+        return self._store.has_samples()
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether results have been corrected since the file was written."""
+        return self._store.meta.is_outdated()
+
+    @property
+    def is_refinement(self) -> bool:
+        """Whether `--refine` has planned this sweep."""
+        return self._store.meta.is_refinement()
+
+    @property
+    def trial_s(self) -> float:
+        """The time that one trial of an average point has taken, or 0 if that is unknown."""
+        return self._store.trial_s()
+
+    @property
+    def stall_options(self) -> dict[str, Any] | None:
+        """The stalls and crashes as they are stored, or None without stall metrics."""
+        return self._store.meta.stalls()
+
+    def has_stall_options(self, options: Mapping[str, Any] | None) -> bool:
+        """Return whether these options describe the same stalls and crashes as the stored ones."""
+        return self._store.meta.has_stalls(options)
+
+    def rough_stall_metrics(self) -> dict[int, list[float]]:
+        """Return the stall metrics that come from small samples, by point."""
+        return self._store.meta.rough_metrics()
+
+    def keep_precise_stall_metrics(self, values_by_point: Mapping[int, Sequence[float]]) -> None:
+        """Store the values that replace rough ones in the rows, if the file can be written."""
+        if values_by_point != self._store.meta.precise_metrics():
+            self._store.meta.keep_precise_metrics(values_by_point)
+
+    def stall_problems(self) -> dict[int, str]:
+        """Return the reason for each point that cannot be simulated with the stalls."""
+        return self._store.meta.stall_problems()
+
+    def first_stall_problem(self) -> str:
+        """Return the reason for the first point that has no stall metrics, or ""."""
+        return self._store.meta.first_stall_problem()
+
+    def finished_trials(self, point: int) -> Part | None:
+        """Return all trials of a point, or None if it is not finished."""
+        return self._store.whole(point)
+
+    def packed_samples(self, point: int) -> list[tuple[int, int, bytes]]:
+        """Return a point's samples in order, as (first, count, compressed columns) tuples."""
+        return self._store.samples(point)
+
+    def damage_error(self, problem: str) -> InputError:
+        """Return the error for stored data that cannot be decoded."""
+        return self._store.file.damaged(problem)
+
+    def unchanging(self) -> AbstractContextManager[None]:
+        """Return a context in which reads do not see the points that a running sweep adds."""
+        return self._store.file.long_reading()

@@ -6,7 +6,7 @@ import pytest
 
 from bench.suite import ALL, SLOW
 from bench.timing import cpu_s
-from raftfast.statistics.benchmark_runs import SLOWER
+from raftfast.benchmarks.run_times import SLOWER
 
 
 @pytest.mark.benchmark(timer=cpu_s)

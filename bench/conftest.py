@@ -12,10 +12,10 @@ from bench.gate import Gate
 from bench.processes import BenchError
 from bench.suite import ALL
 from raftfast import RaftfastError, engine
+from raftfast.benchmarks.output.table import BenchmarkRow, benchmark_table
+from raftfast.benchmarks.run_times import TOLERANCE
 from raftfast.output.formats.table import text
-from raftfast.output.reports.compare.benchmark_table import BenchmarkRow, benchmark_table
 from raftfast.output.reports.document import Listing
-from raftfast.statistics.benchmark_runs import TOLERANCE
 
 _GATE = pytest.StashKey[Gate]()
 

@@ -9,9 +9,9 @@ from bench.commits import build_commit
 from bench.timing import Version, add_run
 from bench.workloads import Workload
 from raftfast._util.wording import counted
-from raftfast.output.reports.compare.benchmark_table import BenchmarkRow
+from raftfast.benchmarks.output.table import BenchmarkRow
+from raftfast.benchmarks.run_times import RUNS, TOLERANCE, UNDECIDED, RunChange, judge_change
 from raftfast.readers.run_summary import RunSummary
-from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunChange, judge_change
 
 RUNS_MAX = 12
 SUSPICIOUS = 0.1

@@ -34,7 +34,7 @@ class Displayed:
     _ATTRIBUTES: ClassVar[str] = "rows()"
     """The attributes to suggest in the error for an unknown attribute."""
     _REPORT: ClassVar[str] = ""
-    """The class of the report as "module:name", if that class is outside `output`."""
+    """The class of the report as "module:name", unless `notebook.py` chooses it."""
 
     def __str__(self) -> str:
         """Return the text that the command line prints for this result.

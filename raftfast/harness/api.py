@@ -18,7 +18,7 @@ from raftfast._util.printable import as_argument
 from raftfast._util.type_aliases import FilePath, Progress
 from raftfast.checks.thresholds import parse_threshold_table, read_measured, reject_minimum
 from raftfast.comparisons.failovers import Failovers
-from raftfast.comparisons.measurements.election_rows import compare_benchmarks, has_overall_verdicts
+from raftfast.comparisons.measurements.election_rows import compare_series, has_overall_verdicts
 from raftfast.comparisons.metric_rows import BAND
 from raftfast.comparisons.result import check_options
 from raftfast.errors import InputError, Interrupted, RunError
@@ -293,4 +293,4 @@ def _run_fault(
 def is_decided(variants: Sequence[Failovers], band: float) -> bool:
     """Return whether the verdict on each variant, compared with the first, is clear."""
     sides = {variant.name: variant.elections for variant in variants}
-    return has_overall_verdicts(compare_benchmarks([sides], [variants[0].name], band)[0])
+    return has_overall_verdicts(compare_series([sides], [variants[0].name], band)[0])

@@ -14,7 +14,7 @@ from raftfast._secrets import public_value
 from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
 from raftfast._util.units import MS_MAX
-from raftfast.comparisons.api import looks
+from raftfast.api.compare import looks
 from raftfast.errors import InputError
 from raftfast.readers.method import FAULTS, Method
 from .network import SERVERS_MAX

@@ -27,7 +27,7 @@ from raftfast.statistics.intervals import PERCENTILES
 from raftfast.statistics.summary import histogram
 
 if TYPE_CHECKING:
-    from raftfast.checks.api import Verdict
+    from raftfast.checks.verdict import Verdict
     from raftfast.comparisons.result import Compared
 
 _BARS = 10

@@ -117,9 +117,7 @@ class FaultResult:
     def results(self) -> list[CheckResult]:
         """The result for each threshold. Its `scenario` is the name of the variant."""
         parts = self._check.measured if self._check else ()
-        return [
-            replace(result, scenario=part.benchmark) for part in parts for result in part.results
-        ]
+        return [replace(result, scenario=part.series) for part in parts for result in part.results]
 
     @property
     def breaches(self) -> list[CheckResult]:

@@ -9,8 +9,8 @@ import pytest
 
 import raftfast
 from raftfast.comparisons.metric_rows import Comparison
-from raftfast.output.reports.compare.benchmarks import BenchmarksReport
 from raftfast.output.reports.compare.elections import FilesReport
+from raftfast.output.reports.compare.series import SeriesReport
 
 
 def row(metric, reference, value, low, high, verdict, more=None):
@@ -81,7 +81,7 @@ def test_the_finding_has_the_direction_the_size_and_the_interval(rows, said):
 
 def test_benchmarks_are_counted_by_their_verdict():
     rows = {"a": [SLOWER], "b": [SLOWER, FAILURES], "c": [FASTER], "d": [STALLS], "e": [OPEN]}
-    both = BenchmarksReport({x: report(*y) for x, y in rows.items()}, {"new": "stuvwxy"})
+    both = SeriesReport({x: report(*y) for x, y in rows.items()}, {"new": "stuvwxy"})
     headline, _, (table, unmatched, _) = both.document().as_page()
     assert headline.endswith(
         "new fails to elect a leader more often in 1, is slower in 2, is faster in 1 and loses its "

@@ -2,6 +2,7 @@
 once, with scipy or with the formula of a textbook."""
 
 import math
+import re
 
 import numpy as np
 import pytest
@@ -77,7 +78,10 @@ def test_paired_rates_have_mcnemars_test():
 
 
 def p_values(case, name):
-    return np.array([x for key, x in pinned(case, "comparisons").items() if key.endswith(name)])
+    """The rows of a running cluster are left out, because they are corrected on their own."""
+    rows = pinned(case, "comparisons").items()
+    of_trials = {key: x for key, x in rows if not re.search("failover|_per_month", key)}
+    return np.array([x for key, x in of_trials.items() if key.endswith(name)])
 
 
 def test_p_values_are_corrected_by_holms_method():

@@ -12,13 +12,13 @@ from raftfast import Scenario, run
 from raftfast.checks.baselines.baseline import Baseline
 from raftfast.checks.baselines.record import Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
-from raftfast.checks.evaluation.elections import evaluate_measured
+from raftfast.checks.evaluation.elections import MeasuredEvaluation
 from raftfast.checks.evaluation.fallback_checks import apply_fallback_checks
 from raftfast.checks.evaluation.outcomes import CheckedElections, CheckedScenario
 from raftfast.checks.evaluation.power import AlarmBudget
 from raftfast.checks.evaluation.scenarios import Evaluation
 from raftfast.checks.history.result import Version
-from raftfast.checks.history.tracked_metrics import trends
+from raftfast.checks.history.tracked_metrics import Tracker
 from raftfast.checks.runner import check
 from raftfast.checks.thresholds import (
     BREACHED,
@@ -107,7 +107,7 @@ def caught_by_ranks(shape, size, factor, items, checks):
     failed = [0, 0]
     for _ in range(checks):
         old, new = (measure(rng, shape, size, side_factor)[""] for side_factor in (1, factor))
-        ranked = evaluate_measured("", for_measured({}, old, new), {}, [old, new])
+        ranked = list(MeasuredEvaluation("", for_measured({}, old, new), (), [old, new]).results())
         unranked = [replace(result, rank_p=None) for result in ranked]
         values = CheckedElections("", [], "", new, old).raw_values()
         for i, pending in enumerate([ranked, unranked]):
@@ -146,7 +146,9 @@ def false_steps(shape, sizes, runs, series):
     for _ in range(series):
         each = (measure(rng, shape, sizes[i % len(sizes)]) for i in range(runs))
         versions = [Version("", measured=x) for x in each]
-        found += any(x.steps for x in trends(versions, None, ["election_ms.mean", "rate.censored"]))
+        found += any(
+            x.steps for x in Tracker(None, ["election_ms.mean", "rate.censored"]).trends(versions)
+        )
     return found / series
 
 
@@ -164,6 +166,6 @@ def steps_found(factor, noise, series):
         at = rng.integers(5, 36)
         factors = np.where(np.arange(40) < at, 1, factor) * rng.lognormal(0, noise, 40)
         versions = [Version("", measured=measure(rng, "exact", 100, x)) for x in factors]
-        steps = [step.version for trend in trends(versions, None) for step in trend.steps]
+        steps = [step.version for trend in Tracker(None).trends(versions) for step in trend.steps]
         found += any(factor == 1 or abs(step - at) <= 1 for step in steps)
     return found / series

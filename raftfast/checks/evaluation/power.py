@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from raftfast.checks.result import RUNS, CheckResult
+from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import (
     ALL,
     BREACHED,
@@ -160,7 +160,7 @@ def are_within_amounts(results: Sequence[CheckResult]) -> bool:
         threshold = result.threshold
         adds_amount = threshold and threshold.of == "change" and threshold.high
         # The spread of two trials says too little. Runs have their own minimum number.
-        has_spread = result.trials > 2 or result.counted == RUNS
+        has_spread = result.trials > 2 or not result.has_test
         if not (adds_amount and has_spread and result.status == OK):
             return False
     return True

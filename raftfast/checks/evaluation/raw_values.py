@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -13,14 +13,12 @@ from raftfast.checks.baselines.record import Record
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, Threshold
 from raftfast.comparisons.elections import CENSORED, Elections, applies_to, without_limit
-from raftfast.comparisons.measurements.benchmark_runs import failed_rounds
 from raftfast.comparisons.sides import TwoSides
-from raftfast.statistics.benchmark_runs import values_ms, without_timer
 from raftfast.statistics.estimate import Estimate
 from raftfast.statistics.metric import Metric
-from raftfast.statistics.observed import Observed, observed
+from raftfast.statistics.observed import Observed
 
-_TIMES_MIN = 3
+TIMES_MIN = 3
 """The minimum number of individual times. A smaller sample may double by chance."""
 _ELECTIONS_MIN = 5
 """The minimum number of elections. A smaller sample may exceed an absolute threshold by chance."""
@@ -60,7 +58,7 @@ class RawTimes(NamedTuple):
             low=sample.lowest.at(outer + 1),
             median=sample.quantile_range(0.5)[0],
             high=float(sample.highest(np.array([size - outer]))[0]),
-            are_enough=size >= _TIMES_MIN or are_means,
+            are_enough=size >= TIMES_MIN or are_means,
         )
 
 
@@ -96,7 +94,6 @@ class FailureTerms(NamedTuple):
 
 
 ELECTION_TERMS = FailureTerms("produced no leader", "no election produced a leader")
-ROUND_TERMS = FailureTerms("failed", "every round failed")
 
 
 @dataclass(frozen=True)
@@ -168,43 +165,11 @@ def simulated_values(record: Record, later: Record | None = None) -> RawSide:
     return RawSide(record.trials, failures, times, mean)
 
 
-def measured_values(side: Elections, earlier: Elections | None = None) -> RawSide:
-    """Return measured raw values, minus any timer overhead that the `earlier` runs lack."""
-
+def measured_values(side: Elections) -> RawSide:
     def times(column: str) -> RawTimes | None:
         metric = f"{column}.p50"
         if not applies_to(metric, side):
             return None
-        if side.method.is_folder or side.method.is_summary:
-            return _run_times(side, earlier)
         return RawTimes.of(without_limit(side.sample_of(metric)), are_means=side.are_means)
 
-    if side.method.is_folder:
-        failures, successes = failed_rounds(side)
-        return RawSide(failures + successes, failures, times)
     return RawSide(side.size, side.failures, times)
-
-
-def _run_times(side: Elections, earlier: Elections | None) -> RawTimes | None:
-    """Return the medians of the runs or, with too few runs, the quartiles that the files report."""
-    runs = side.runs
-    medians_ms: Sequence[float] = values_ms(runs, "p50")
-    if medians_ms[0] == math.inf:
-        return None
-    if earlier is not None:
-        medians_ms = without_timer(medians_ms, runs, earlier.runs)
-    median_times = RawTimes.of(observed(np.array(medians_ms)))
-    if median_times is None or median_times.are_enough or side.method.is_folder:
-        return median_times
-    summaries = [run.statistics_ms for run in runs]
-    minima_ms = [statistics.get("min") or 0.0 for statistics in summaries]
-    lower_quartiles_ms = [statistics.get("p25") or math.inf for statistics in summaries]
-    upper_quartiles_ms = [statistics.get("p75") or 0.0 for statistics in summaries]
-    are_means = all(run.iterations != 1 for run in runs)
-    return RawTimes(
-        p17=min(minima_ms),
-        low=min(median_times.low, *lower_quartiles_ms),
-        median=median_times.median,
-        high=max(median_times.high, *upper_quartiles_ms),
-        are_enough=side.size >= _TIMES_MIN or are_means,
-    )

@@ -16,7 +16,7 @@ from raftfast.statistics.estimate import Estimate
 from raftfast.statistics.intervals import Z
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.steps import fits_a_drift
-from .measured_steps import find_outliers, metric_steps, shared_steps
+from .measured_steps import Noise, find_outliers, metric_steps, shared_steps
 from .result import HistoryPoint, HistoryStep, Trend
 from .trend_points import build_points, differ_by, implied_variances, proven_steps
 
@@ -38,15 +38,15 @@ class _SharedChanges(NamedTuple):
 
 
 def measured_trends(
-    name: str, runs: Mapping[int, Elections], metrics: Sequence[str]
+    name: str, runs: Mapping[int, Elections], metrics: Sequence[str], noise: Noise
 ) -> Iterator[Trend]:
     distinct = _distinct(runs)
     has_failures = any(run.failures for run in runs.values())
     shared = _SharedChanges(outliers=[], steps=[], is_drift=False)
     if any(_depends_on_times(metric) for metric in metrics):
         repeated = [before for before, after in pairwise(runs) if after not in distinct]
-        outliers = find_outliers(distinct, repeated)
-        steps, is_drift = shared_steps(_without(distinct, outliers))
+        outliers = find_outliers(distinct, repeated, noise)
+        steps, is_drift = shared_steps(_without(distinct, outliers), noise)
         shared = _SharedChanges(outliers, steps, is_drift)
     for metric in metrics:
         if metric == CENSORED and not has_failures:
@@ -165,7 +165,7 @@ def _with_limit(run: Elections, metric: str, limit_ms: float) -> Elections:
 
 
 def _estimate(metric: str, side: Elections) -> Estimate:
-    if side.method.is_summary or not side.sample.seen:
+    if not side.lists_times or not side.sample.seen:
         return side.estimate(metric)
     return election_estimate(metric.replace(".mean", ".restricted_mean"), side.sample_of(metric))
 

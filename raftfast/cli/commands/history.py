@@ -58,9 +58,9 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     A step change is a lasting shift that is too large to be sampling error or noise between runs.
     See docs/reference/check-files.md for the details.
     """
-    from raftfast.checks.history.api import history
-    from raftfast.output.reports.check.history import HistoryReport
+    from raftfast.api.history import history
+    from raftfast.output.reports.document import named_report
 
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
     result = history(*paths, metrics=names, checks=checks, **column_arguments())
-    show(HistoryReport(result))
+    show(named_report(result))

@@ -293,8 +293,8 @@ def _show_fault(
     is_partial: bool,
     check_options: dict[str, Any] | None,
 ) -> None:
-    from raftfast.checks.api import check
-    from raftfast.comparisons.api import compare
+    from raftfast.api.check import check
+    from raftfast.api.compare import compare
     from raftfast.harness.report import FailoversReport, VariantsReport
 
     if len(variants) == 1:

@@ -22,7 +22,7 @@ from raftfast.runs.capacity import require_samples
 from raftfast.runs.result import Result
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.differences import Difference
-from .election_rows import compare_benchmarks
+from .election_rows import compare_series
 from .files import join_groups
 from .fit import (
     MeasuredComparison,
@@ -116,7 +116,7 @@ class Fitter:
 
         column = fits[0].column
         metrics = [metric.replace(column, "election_ms") for metric in metrics]
-        parts = compare_benchmarks(pairs, [_SIMULATION] * len(pairs), band, metrics)
+        parts = compare_series(pairs, [_SIMULATION] * len(pairs), band, metrics)
         for part in parts:
             measured_side = part.sides[1]
             sides[measured_side.name, ""] = measured_side

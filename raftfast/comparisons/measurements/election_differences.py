@@ -30,7 +30,7 @@ def difference_between(
     metric: str, before: Elections, after: Elections, alpha: float = ALPHA
 ) -> Difference | None:
     """Return `election_difference`, also for files with only summary statistics."""
-    if not (before.method.is_summary or after.method.is_summary):
+    if before.lists_times and after.lists_times:
         return election_difference(metric, before.sample_of(metric), after.sample_of(metric), alpha)
     if metric == CENSORED:
         hits = before.failures, after.failures

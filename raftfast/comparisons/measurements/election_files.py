@@ -1,4 +1,7 @@
-"""Reads files of measured elections, and pools the files of each benchmark."""
+"""Reads files of measured elections, and pools the files of each series.
+
+A *series* is a named set of times, such as a group of rows.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,10 @@ from raftfast.readers.method import Method, pooled_method
 from raftfast.readers.run_summary import RunSummary
 from raftfast.readers.times.benchmark_names import disambiguate_names, match_names
 from raftfast.readers.times.election_times import ElectionTimes
-from .moved_tests import with_latest_paths
+from raftfast.readers.times.moved_tests import with_latest_paths
 
 Side = Mapping[str, Elections]
-"""The elections of each benchmark in one version."""
+"""The elections of each series in one version."""
 
 _MEASURED = "--measured"
 _POOLED = (
@@ -39,7 +42,7 @@ def read_files(
     failed_if: str | Sequence[str] | None = None,
     earlier: Iterable[Method] = (),
 ) -> dict[str, dict[str, ElectionTimes]]:
-    """Return the elections in each file or folder, by path and then by benchmark or group.
+    """Return the elections in each file or folder, by path and then by series.
 
     `Wanted` and `read_elections` describe the options. Raises InputError for `key` if a file cannot
     be read or is given twice.
@@ -68,9 +71,9 @@ def _as_one_file(files: Sequence[dict[str, ElectionTimes]], key: str) -> dict[st
 def joined_elections(
     files: Iterable[Mapping[str, ElectionTimes]], key: str = _MEASURED
 ) -> dict[str, Elections]:
-    """Merge the elections of several files by benchmark name.
+    """Merge the elections of several files by series name.
 
-    Raises InputError for `key` if the files of a benchmark describe different experiments.
+    Raises InputError for `key` if the files of a series describe different experiments.
     """
     parts_by_name: dict[str, list[ElectionTimes]] = {}
     for series in disambiguate_names(list(files)):
@@ -79,8 +82,8 @@ def joined_elections(
     return {name: _pooled(parts, key) for name, parts in parts_by_name.items()}
 
 
-def match_benchmarks(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
-    """Give each benchmark the same name on all sides.
+def match_series(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
+    """Give each series the same name on all sides.
 
     If the names from files or parameters match nothing, their fallback names are used, with a
     warning. The second result has a clause for each such guess.
@@ -117,7 +120,7 @@ def _fallback_names(side: Side) -> dict[str, str]:
 
 
 def _renamed(side: Side, new_names: Mapping[str, str]) -> dict[str, Elections]:
-    """Rename some benchmarks, and merge those that then have the same name."""
+    """Rename some series, and merge those that then have the same name."""
     parts_by_name: dict[str, list[Elections]] = {}
     for name, times in side.items():
         parts_by_name.setdefault(new_names.get(name, name), []).append(times)
@@ -135,7 +138,7 @@ def _as_read(measured: Elections) -> ElectionTimes:
 
 
 def _pooled(parts: Sequence[ElectionTimes], key: str = _MEASURED) -> Elections:
-    """Merge the elections that several files have for one benchmark."""
+    """Merge the elections that several files have for one series."""
     for part in parts:
         if conflict := parts[0].method.conflict(part.method):
             problem = "the files cannot be pooled, as they differ in {}: {} and {}"

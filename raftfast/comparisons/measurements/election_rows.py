@@ -8,12 +8,11 @@ and leader changes that occurred. All other rows are corrected for the number of
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from raftfast._util.error_messages import Origin
-from raftfast._util.wording import time_text
 from raftfast.comparisons.elections import (
     CENSORED,
     CHANGES,
@@ -34,30 +33,37 @@ from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import full_metric
 from .election_differences import difference_between
 
-CUT_OFF = "if each election without a leader counts as"
-CUT_OFF_ROUNDS = "if each failed round counts as"
 DEFAULT_REQUEST = ("election_ms",)
 _MEDIANS = [f"{column}.p50" for column in ("election_ms", *LATER_TIMES)]
 _NO_VERDICT = 5
 
 
-class _Pair(NamedTuple):
-    """The reference of a benchmark and the side `name`. `benchmark` is an index."""
+FailureWords = Callable[[Sequence[Elections], float], str]
+"""Returns the clause that says how long a failure of these sides counts in a mean."""
 
-    benchmark: int
+
+def election_failure_words(_: Sequence[Elections], longest_ms: float) -> str:
+    return f"if each election without a leader counts as {longest_ms:g} ms"
+
+
+class _Pair(NamedTuple):
+    """The reference of a series and the side `name`. `series` is an index."""
+
+    series: int
     name: str
     before: Elections
     after: Elections
 
 
-def compare_benchmarks(
-    benchmarks: Sequence[Mapping[str, Elections]],
+def compare_series(
+    all_series: Sequence[Mapping[str, Elections]],
     references: Sequence[str],
     band: float,
     metrics: Sequence[str] = (),
     correction: str = "holm",
+    failure_words: FailureWords = election_failure_words,
 ) -> list[Compared]:
-    """Compare the sides of each benchmark with that benchmark's reference.
+    """Compare the sides of each series with that series' reference.
 
     The first row of each pair gives the overall verdict. That row shows the rate of failed
     elections or of an incident if it is clearly higher, and otherwise a median or the rate of
@@ -66,32 +72,33 @@ def compare_benchmarks(
     Raises InputError if one is not measured, or if stalls are compared with failovers.
     """
     pairs = []
-    for i, (sides, reference) in enumerate(zip(benchmarks, references, strict=True)):
+    for i, (sides, reference) in enumerate(zip(all_series, references, strict=True)):
         for name, side in sides.items():
             if name != reference:
                 pair = _Pair(i, name, sides[reference], side)
                 _check_comparable(pair, reference)
                 pairs.append(pair)
-    looks = max(side.method.looks for sides in benchmarks for side in sides.values())
+    looks = max(side.method.looks for sides in all_series for side in sides.values())
     rows_per_pair = _compare_pairs(pairs, band, correction, looks, measured_metrics(metrics))
 
-    results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
+    results: list[list[PairwiseResult]] = [[] for _ in all_series]
     for pair, rows in zip(pairs, rows_per_pair, strict=True):
         size = min(pair.before.size, pair.after.size)
-        worst_first = tuple(sorted(rows, key=_rank))
-        results[pair.benchmark].append(
+        noted = (_add_cut_off_note(row, pair, failure_words) for row in rows)
+        worst_first = tuple(sorted(noted, key=_rank))
+        results[pair.series].append(
             PairwiseResult(name=pair.name, group={}, trials=size, paired=False, rows=worst_first)
         )
 
     asked = DEFAULT_REQUEST + tuple(full_metric(metric) for metric in metrics)
     compared = []
-    for sides, reference, benchmark_pairs in zip(benchmarks, references, results, strict=True):
+    for sides, reference, series_pairs in zip(all_series, references, results, strict=True):
         reference_first = dict.fromkeys([reference, *sides])
         compared.append(
             Compared(
                 reference=reference,
                 sides=tuple(measured_side(name, sides[name]) for name in reference_first),
-                pairs=tuple(benchmark_pairs),
+                pairs=tuple(series_pairs),
                 band=band,
                 correction=correction,
                 tests=len(pairs),
@@ -188,7 +195,7 @@ def _compare_pairs(
 
     rows: list[list[Comparison]] = [[] for _ in pairs]
     for (_, i), row in by_key.items():
-        rows[i].append(_add_cut_off_note(row, pairs[i].before, pairs[i].after))
+        rows[i].append(row)
     return rows
 
 
@@ -215,21 +222,20 @@ def _differences(
     return Differences(size, False, ((metric, difference),), are_measured=True)
 
 
-def _add_cut_off_note(row: Comparison, *sides: Elections) -> Comparison:
+def _add_cut_off_note(row: Comparison, pair: _Pair, failure_words: FailureWords) -> Comparison:
     """Add a note to a mean's row about the time that is assumed for elections without a leader."""
+    sides = pair.before, pair.after
     samples = [side.sample_of(row.metric) for side in sides]
     if not row.metric.endswith(".mean") or all(sample.seen == sample.size for sample in samples):
         return row
     longest_ms = max(sample.limit for sample in samples)
-    if any(side.method.tool for side in sides):
-        return replace(row, words=f"{row.words}, {CUT_OFF_ROUNDS} {time_text(longest_ms)}")
-    return replace(row, words=f"{row.words}, {CUT_OFF} {longest_ms:g} ms")
+    return replace(row, words=f"{row.words}, {failure_words(sides, longest_ms)}")
 
 
 def _is_shown(metric: str, *sides: Elections) -> bool:
     if not is_known(metric, *sides):
         # If both sides consist of means, still show the median of those means.
-        are_all_means = all(side.are_means and not side.method.is_summary for side in sides)
+        are_all_means = all(side.are_means and side.lists_times for side in sides)
         return metric == "election_ms.p50" and are_all_means
     if metric in (CENSORED, *INCIDENT_RATES):
         return any(side.hits(metric) for side in sides)

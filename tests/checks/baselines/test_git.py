@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast.checks.baselines import git
-from raftfast.checks.history.stored_runs import in_numeric_order
+from raftfast.checks.history.file_order import in_numeric_order
 from tests.support.benchmark_files import TOOLS, write_run
 from tests.support.command import raftfast as command
 from tests.support.platforms import needs_git

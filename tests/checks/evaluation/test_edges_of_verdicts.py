@@ -14,8 +14,8 @@ from raftfast.readers.method import INCIDENTS, LATER_TIMES, Method
 from raftfast.statistics.breaches import Limit, mean_p_value
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.summary import Ordered
+from tests.benchmarks.check.test_benchmark_runs import folder, said
 from tests.harness.test_gate import variant
-from .test_benchmark_runs import folder, said
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path", "untimed_checks")
 

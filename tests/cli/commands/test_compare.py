@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import Scenario, run, sweep
+from raftfast.api import compare as api
 from raftfast.cli import main
-from raftfast.comparisons import api
 from tests.support.command import raftfast, without_advice
 
 REGIONS = """\

@@ -17,7 +17,7 @@ from tests.support.checks import LAN
 DAYS = 365.25 / 12
 STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"
 TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
-COMPARE, RANK = "comparisons.api.compare", "ranking.api.rank"
+COMPARE, RANK = "api.compare.compare", "ranking.api.rank"
 POINTS, TOP = (
     "comparisons.simulations.sweep_points.compare_points",
     "output.reports.sweep.best_points.best_points",
@@ -108,7 +108,7 @@ CALLS = [
     (POINTS, "compare r.db --by cluster.nodes --format csv", {"only_shown": False}),
     (READ, "compare a.csv b.csv --column 2 --unit US --per host",
      {"paths": ["a.csv", "b.csv"], "column": "2", "unit_ms": 0.001, "per": "host"}),
-    ("comparisons.measurements.files.compare_benchmarks",
+    ("comparisons.measurements.files.compare_series",
      "compare b.csv a.csv --band 4 --metrics election_ms.p99",
      {"references": ["b.csv"], "band": 0.04, "metrics": ["election_ms.p99"]}),
     (COMPARE, "compare a.csv paper -n 9 -s 4 -j 3", {"trials": 9, "seed": 4, "jobs": 3}),
@@ -141,7 +141,7 @@ CALLS = [
      {"trials": 9, "seed": 4, "is_measured": True}),
     (CHECK, "check --save b.json -j 3",
      {"baseline": None, "jobs": 3, "allow_changed": False, "allow_missing": False}),
-    ("checks.history.api.history",
+    ("api.history.history",
      "history b a --metrics 'x, y,' --checks c.toml --column 2 --unit seconds --per host",
      {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2",
       "unit": "seconds", "per": "host"}),

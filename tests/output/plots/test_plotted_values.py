@@ -7,12 +7,13 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.benchmarks.output.drawn_runs import DrawnRuns
+from raftfast.benchmarks.output.plots import draw_runs
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import read
 from raftfast.comparisons.prices import Price
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
-from raftfast.output.plots.drawn_runs import DrawnRuns
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_caption import Caption
@@ -43,7 +44,7 @@ def test_differences_of_rates_are_in_percentage_points():
 def test_the_clearest_benchmarks_come_first_as_changes_in_per_cent():
     unclear = row(ratio_ci95=(0.8, 1.05), p_corrected=0.3, verdict="undecided")
     slower = row(value=130.0, ratio_ci95=(1.2, 1.5), verdict="higher")
-    (axes,) = checks.draw_benchmarks([("a", unclear), ("b", slower)], "").axes
+    (axes,) = checks.draw_changes([("a", unclear), ("b", slower)], "").axes
     assert labels(axes) == ["b", "a"]
     assert lines(axes)[1:] == [[[20, 0], [50, 0]], [[30, 0]], [[-20, 1], [5, 1]], [[-10, 1]]]
     assert [x.get_color() for x in axes.lines[1::2]] == [style.COLOURS[1], style.COLOURS[0]]
@@ -52,7 +53,7 @@ def test_the_clearest_benchmarks_come_first_as_changes_in_per_cent():
 def test_runs_are_drawn_with_verdict_and_threshold_and_noise_does_not_set_the_scale():
     noisy = DrawnRuns("a", "ok", False, [[10, 10.5], [10, 11, 65]], [12])
     slower = DrawnRuns("b", "breached", True, [[2, 2], [3, 3]], [2.5])
-    (axes,) = checks.draw_runs([noisy, slower], "").axes
+    (axes,) = draw_runs([noisy, slower], "").axes
     assert labels(axes) == ["b (breached)", "a (ok)"]
     assert axes.get_xlim()[1] < 100
     marks = {(x.get_marker(), x.get_ydata()[0]): list(x.get_xdata()) for x in axes.lines[1:]}
@@ -114,7 +115,7 @@ def test_many_breaches_with_similar_names_all_get_their_own_label():
     names = [f"a long name of a scenario, which has the number {i} in it" for i in range(30)]
     results = [breach(scenario=name, reference=1.0, value=2.0) for name in names]
     runs = [DrawnRuns(name, "breached", True, [[2], [3]], [2.5]) for name in names]
-    for figure in checks.draw_check(results, "", ""), checks.draw_runs(runs, ""):
+    for figure in checks.draw_check(results, "", ""), draw_runs(runs, ""):
         assert len(set(labels(figure.axes[0]))) == len(names)
 
 

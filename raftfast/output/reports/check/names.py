@@ -1,4 +1,4 @@
-"""Names the scenarios and benchmarks in the report of a check."""
+"""Names the parts in the report of a check."""
 
 from __future__ import annotations
 
@@ -7,16 +7,14 @@ from collections.abc import Sequence
 from raftfast._util.wording import joined
 from raftfast.checks.check_run import CheckRun
 from raftfast.checks.guards import short_guard_names
-from raftfast.output.reports.compare.benchmark_table import short_names
 
 _NAMED_MAX = 4
 
 
 def short_titles(run: CheckRun) -> dict[str, str]:
-    """Return the name that the report uses for each scenario, benchmark or package, by its title.
+    """Return the name that the report uses for each part of a check, by its title.
 
     A guard, which is a generated variant of a scenario with a fault, is named after that fault.
-    A pytest benchmark is named without its file, unless that would make two names equal.
     """
     titles = {part.title: part.title for part in run.parts}
     scenarios = run.checked
@@ -24,9 +22,7 @@ def short_titles(run: CheckRun) -> dict[str, str]:
     for scenario in scenarios:
         if scenario.entry.is_guard and scenario.name in guards:
             titles[scenario.name] = guards[scenario.name]
-    only_in_baseline = [name for name, _times in run.removed]
-    benchmarks = [part.title for part in run.benchmarks] + only_in_baseline
-    return titles | dict(zip(benchmarks, short_names(benchmarks), strict=True))
+    return titles | run.short_names()
 
 
 def name_list(names: Sequence[str]) -> str:

@@ -18,15 +18,10 @@ from raftfast.comparisons.elections import (
     Elections,
     further_column,
 )
-from raftfast.comparisons.measurements.benchmark_origins import origin_notes
-from raftfast.comparisons.measurements.benchmark_runs import (
-    is_benchmark,
-    noise_notes,
-    unit_of_times,
-)
 from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
 from raftfast.comparisons.result import can_estimate
 from raftfast.comparisons.verdicts import round_up_trials
+from raftfast.output.plots.quantity import Quantity
 from raftfast.output.reports.document import (
     Chart,
     CodeText,
@@ -78,7 +73,7 @@ _DELAYS = {
 
 
 class Terms(NamedTuple):
-    """The words for failures, and the unit of the times. A benchmark need not time elections."""
+    """The words for failures, and the unit of the times."""
 
     rows: str = "elections"
     missing: str = "no leader"
@@ -89,22 +84,7 @@ class Terms(NamedTuple):
     unit_ms: float = 1.0
 
 
-_ELECTION_TERMS = Terms()
-
-
-def _terms(sides: Sequence[Elections]) -> Terms:
-    if not is_benchmark(sides):
-        return _ELECTION_TERMS
-    unit, unit_ms = unit_of_times(sides)
-    return Terms(
-        rows="runs",
-        missing="failed",
-        fails="fails",
-        failed="failed",
-        without="with a failure",
-        unit=unit,
-        unit_ms=unit_ms,
-    )
+ELECTION_TERMS = Terms()
 
 
 @dataclass(frozen=True)
@@ -153,17 +133,15 @@ class FilesReport(Report):
     file."""
 
     each = "in each file"
+    terms = ELECTION_TERMS
+    plotted: Quantity | None = None
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
         self.are_means = any(side.measured.are_means for side in compared.sides)
         self.are_stalls: bool = compared.sides[0].measured.are_stalls
         method = compared.sides[0].measured.method
-        if self.are_stalls:
-            self.noun = row_noun(method)
-        else:
-            self.noun = "run" if method.tool else "election"
-        self.terms = _terms([side.measured for side in compared.sides])
+        self.noun = row_noun(method) if self.are_stalls else "election"
         rows = {pair.name: sorted(pair.rows, key=_sort_key) for pair in compared.pairs}
         self.first, *self.others = (
             Measured(side.name, side.measured, rows.get(side.name, ())) for side in compared.sides
@@ -175,7 +153,7 @@ class FilesReport(Report):
         first, *headings = self._headings(medium)
         for other, heading in zip(self.others, headings, strict=True):
             names = [first, heading]
-            if self.terms is not _ELECTION_TERMS:
+            if self.terms is not ELECTION_TERMS:
                 corner = f"in {self.terms.unit}"
             else:
                 corner = "" if self.are_stalls else CodeText("election_ms")
@@ -240,7 +218,7 @@ class FilesReport(Report):
         if len(sides) >= MANY_SIDES and not self.are_stalls:
             return self._figure_in_rows(sides)
         title = " ".join(map(self._finding, self.others))
-        return draw_measured(sides, title, self._sizes())
+        return draw_measured(sides, title, self._sizes(), quantity=self.plotted)
 
     def _figure_in_rows(self, sides: dict[str, Elections]) -> Figure:
         from raftfast.output.plots.elections import draw_measured_in_rows
@@ -258,7 +236,8 @@ class FilesReport(Report):
             findings = (self._finding(other) for other in self.others if other.path == best)
             title = " ".join([f"{best} has the lowest measured mean.", *findings])
         each = " to ".join(dict.fromkeys(f"{size:,}" for size in (sizes[0], sizes[-1])))
-        return draw_measured_in_rows(sides, metrics, title, f"{each} {self.noun}s each")
+        facts = f"{each} {self.noun}s each"
+        return draw_measured_in_rows(sides, metrics, title, facts, self.plotted)
 
     def _headings(self, medium: Medium) -> list[str]:
         """Return a heading for each side, without folders if the files' names differ."""
@@ -273,8 +252,7 @@ class FilesReport(Report):
     def _notes(self) -> Iterator[str]:
         if need_correction_note(row for other in self.others for row in self._shown(other)):
             yield CORRECTION_NOTE
-        yield from origin_notes({side.name: [side.measured] for side in self.compared.sides})
-        yield from noise_notes([self.measured_sides()])
+        yield from self._input_notes()
         first, *others = self.compared.sides
         for other in others:
             if conflict := first.measured.method.conflict(other.measured.method):
@@ -295,8 +273,11 @@ class FilesReport(Report):
                     "so committed_ms is not compared."
                 )
 
-    def measured_sides(self) -> list[Elections]:
-        return [side.measured for side in self.compared.sides]
+    def _input_notes(self) -> list[str]:
+        return []
+
+    def _mean_name(self, row: Comparison, other: Measured) -> str:
+        return row.metric
 
     def _sizes(self) -> str:
         sizes = []
@@ -436,9 +417,7 @@ class FilesReport(Report):
             texts.append("The summary compares means, because a file lacks the individual times.")
         for row in self._shown(other):
             if self._is_censored_mean(row, other):
-                is_from_tool = self.first.times.method.tool or other.times.method.tool
-                subject = "The mean" if is_from_tool else row.metric
-                texts.append(f"{subject} is {row.words}.")
+                texts.append(f"{self._mean_name(row, other)} is {row.words}.")
         return texts
 
     def _is_censored_mean(self, row: Comparison, other: Measured) -> bool:
@@ -486,7 +465,7 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str], terms: Terms) -
     return Chart(title, edges.tolist(), counts, names)
 
 
-def change_cells(row: Comparison, terms: Terms = _ELECTION_TERMS) -> list[str]:
+def change_cells(row: Comparison, terms: Terms = ELECTION_TERMS) -> list[str]:
     if Metric.of(row.metric).is_share:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (None if end is None else f"{100 * end:+.1f}" for end in row.shown_ci95)

@@ -12,10 +12,10 @@ from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQu
 from raftfast.comparisons.measurements.misfit import Explanation
 from raftfast.comparisons.prices import Price
 from raftfast.comparisons.result import Compared, PairwiseResult, Side
-from raftfast.output.reports.compare.benchmarks import BenchmarksReport
 from raftfast.output.reports.compare.elections import FilesReport
 from raftfast.output.reports.compare.fit import FitReport
 from raftfast.output.reports.compare.report import ComparisonReport
+from raftfast.output.reports.compare.series import SeriesReport
 from raftfast.output.reports.compare.summary import ComparisonSummary
 from raftfast.output.reports.compare.trade_offs import RunningSection
 from raftfast.output.reports.document import Medium
@@ -76,7 +76,7 @@ def test_benchmarks_are_counted_by_their_verdicts():
         often in 1 and loses its leader in more stalls in 1 of 4 benchmarks. ... | a | b | ... w, no
         leader | fewer failures | ... w | slower | 100.0 | 130.0 | +30.0 % | too few | 0.002 / ...
         z | less stable | ... Not compared: m, n, o, p, q and 2 more of a."""
-    assert_says(BenchmarksReport(reports, {"a": "mnopqrs"}), expected)
+    assert_says(SeriesReport(reports, {"a": "mnopqrs"}), expected)
 
 
 def test_a_fit_names_the_percentiles_that_differ():

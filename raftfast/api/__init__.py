@@ -1,0 +1,1 @@
+"""`check`, `compare` and `history`, which read their input and decide what it holds."""

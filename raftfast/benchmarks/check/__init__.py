@@ -1,0 +1,1 @@
+"""Applies thresholds to benchmarks. gate.py is the entry point."""

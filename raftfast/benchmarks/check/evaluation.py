@@ -1,0 +1,205 @@
+"""Applies thresholds to the output of benchmark tools.
+
+Folders are evaluated run by run. The rounds in a single file may be elections, so they are tested
+like measured elections, except for thresholds to which no statistical test applies.
+
+Failed rounds are a breach if Fisher's exact test shows a rise. If the baseline has none, a failure
+in every run or one wholly failed run suffices.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from raftfast.benchmarks.run_times import TOLERANCE, Judgement, judge
+from raftfast.benchmarks.runs import (
+    MEAN,
+    MEDIAN,
+    are_runs,
+    available_statistics_message,
+    fails_more_often,
+    failure_rate,
+    file_tolerance,
+    finite,
+    has_single_value,
+    run_metrics,
+)
+from raftfast.checks.evaluation.power import are_within_amounts
+from raftfast.checks.evaluation.significance import threshold_limits
+from raftfast.checks.result import CheckResult, Reason
+from raftfast.checks.thresholds import (
+    BREACHED,
+    OK,
+    UNCHECKED,
+    UNDECIDED,
+    ByMetric,
+    Threshold,
+    applicable_thresholds,
+    for_measured,
+    limits_slowdown,
+)
+from raftfast.comparisons.elections import CENSORED, MINIMUM, Elections
+from raftfast.comparisons.metrics import is_rate
+from raftfast.statistics.breaches import Limit
+from raftfast.statistics.metric import Metric
+from .rounds import evaluate_rounds
+
+_TIMER_OVERHEAD = (
+    "the runs differ in their iterations, so timer overhead may hide or explain a change"
+)
+RUNS = "runs"
+"""What a result counts if it is based on whole runs rather than on a test."""
+NO_BASELINE = "there is no baseline"
+
+
+def check_benchmark(
+    name: str, configured: ByMetric, sides: Sequence[Elections]
+) -> list[CheckResult]:
+    """Return a result for each threshold. The baseline, if there is one, is the first side."""
+    applicable = applicable_thresholds(configured, sides[-1])
+    if are_runs(sides):
+        return [
+            _check_runs(name, threshold, sides)
+            for threshold in _folder_thresholds(applicable, configured, sides)
+        ]
+    return _check_single_files(name, applicable, configured, sides)
+
+
+def _folder_thresholds(
+    applicable: Sequence[Threshold], configured: ByMetric, sides: Sequence[Elections]
+) -> list[Threshold]:
+    available = run_metrics(sides)
+    thresholds = list(applicable)
+    is_replaced = any(
+        limits_slowdown(threshold) and threshold.metric in available for threshold in applicable
+    )
+    if not is_replaced and configured.get(available[0]) != ():
+        thresholds.insert(0, _slowdown_threshold(available[0], TOLERANCE))
+    if CENSORED not in configured and failure_rate(sides[-1]):
+        thresholds.append(Threshold(CENSORED, "<= +0", of="change", high=0.0))
+    return thresholds
+
+
+def _slowdown_threshold(metric: str, tolerance: float) -> Threshold:
+    return Threshold(metric, f"<= +{tolerance:.0%}", of="ratio", high=tolerance)
+
+
+def _check_single_files(
+    name: str, applicable: Sequence[Threshold], configured: ByMetric, sides: Sequence[Elections]
+) -> list[CheckResult]:
+    untested = [threshold for threshold in applicable if _has_no_test(threshold, sides)]
+    tested = [
+        threshold for threshold in for_measured(configured, *sides) if threshold not in untested
+    ]
+    defaults = [
+        threshold
+        for threshold in tested
+        if threshold not in applicable and not is_rate(threshold.metric)
+    ]
+    is_replaced = any(limits_slowdown(threshold) for threshold in untested)
+    tolerance = file_tolerance(sides)
+    if is_replaced or tolerance:
+        tested = [threshold for threshold in tested if threshold not in defaults]
+    if tolerance and not is_replaced and any(threshold.metric == MEAN for threshold in defaults):
+        default = _slowdown_threshold(MEAN, tolerance)
+        (untested if _has_no_test(default, sides) else tested).append(default)
+
+    results = evaluate_rounds(name, tested, configured, sides)
+    return results + [_check_runs(name, threshold, sides) for threshold in untested]
+
+
+def _has_no_test(threshold: Threshold, sides: Sequence[Elections]) -> bool:
+    """Return whether a threshold is compared directly with the files' values, without a test."""
+    compared = sides if threshold.is_relative else sides[-1:]
+    if threshold.metric == MINIMUM:
+        return True
+    if threshold.metric not in run_metrics(compared):
+        return False
+    if any(map(has_single_value, compared)):
+        return True
+    is_summary = any(side.method.is_summary for side in compared)
+    are_means = all(side.are_means for side in compared)
+    # A median of means cannot be compared with a median of single rounds, which may be random.
+    return threshold.metric == MEDIAN and (is_summary or are_means)
+
+
+def _check_runs(name: str, threshold: Threshold, sides: Sequence[Elections]) -> CheckResult:
+    old, new = sides[0], sides[-1]
+    result = CheckResult(
+        name,
+        threshold.metric,
+        threshold,
+        UNCHECKED,
+        trials=len(new.runs),
+        counted=RUNS,
+        has_test=False,
+    )
+    if threshold.is_relative and len(sides) < 2:
+        return replace(result, words=NO_BASELINE, reason=Reason.NO_BASELINE)
+    if threshold.metric == CENSORED:
+        return _check_failures(result, threshold, old, new)
+    compared = sides if threshold.is_relative else [new]
+    if threshold.metric not in run_metrics(compared):
+        message = available_statistics_message(compared)
+        return replace(result, words=message, reason=Reason.INAPPLICABLE)
+    return _check_times(result, threshold, judgements(threshold, sides))
+
+
+def judgements(threshold: Threshold, sides: Sequence[Elections]) -> list[Judgement]:
+    """Evaluate each bound of a threshold on a time metric."""
+    old = sides[0].runs if threshold.is_relative else ()
+    statistic = Metric.of(threshold.metric).statistic
+    return [judge(old, sides[-1].runs, statistic, bound) for bound in threshold_limits(threshold)]
+
+
+def _check_times(
+    result: CheckResult, threshold: Threshold, bounds: Sequence[Judgement]
+) -> CheckResult:
+    result = replace(result, value=finite(bounds[0].new.best))
+    if threshold.is_relative:
+        result = replace(result, reference=finite(bounds[0].old.best))
+        if result.reference is None:
+            return replace(result, words="it failed in the baseline")
+    if any(bound.is_breached for bound in bounds):
+        return replace(result, status=BREACHED)
+    if any(bound.depends_on_timer for bound in bounds):
+        return replace(
+            result, status=UNDECIDED, words=_TIMER_OVERHEAD, reason=Reason.TIMER_OVERHEAD
+        )
+    if any(bound.may_be_breached for bound in bounds):
+        return replace(result, status=UNDECIDED)
+    return replace(result, status=OK)
+
+
+def _check_failures(
+    result: CheckResult, threshold: Threshold, old: Elections, new: Elections
+) -> CheckResult:
+    reference = failure_rate(old) if threshold.is_relative else None
+    rate = failure_rate(new)
+    result = replace(result, reference=reference, value=rate)
+    low, high = threshold.bounds(reference)
+    change = rate - (reference or 0.0)
+    meets_high = high is None or change <= high
+    meets_low = low is None or change >= low
+    if meets_high and meets_low:
+        return replace(result, status=OK)
+    is_significant = reference is None or fails_more_often(new, old) or fails_more_often(old, new)
+    return replace(result, status=BREACHED if is_significant else UNDECIDED)
+
+
+def hides_doubling(results: Sequence[CheckResult], sides: Sequence[Elections]) -> bool:
+    """Return whether the baseline is so noisy that a doubling of its best time would pass."""
+    hidden = []
+    limited = []
+    for result in results:
+        threshold = result.threshold
+        if not result.has_test and result.reference and threshold and limits_slowdown(threshold):
+            limited.append(result)
+            old = judgements(threshold, sides)[0].old
+            margin = (threshold.bounds(old.best)[1] or 0.0) / old.best
+            if margin >= 1:  # Doubling is allowed, so it only has to be detectable.
+                margin = 0.0
+            doubled = old.moved(Limit(0.0, 2.0))
+            hidden.append(not doubled.exceeds(old.moved(Limit(0.0, 1 + margin))))
+    return all(hidden) and not are_within_amounts(limited)

@@ -1,0 +1,1 @@
+"""The reports and plots of `check`, `compare` and `history` for benchmarks."""

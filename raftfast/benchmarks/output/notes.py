@@ -1,0 +1,48 @@
+"""The sentences below a table of benchmarks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from raftfast._util.error_messages import listed
+from raftfast._util.wording import counted
+from raftfast.benchmarks.names import short_names
+from raftfast.benchmarks.run_times import SLOWER
+from raftfast.benchmarks.runs import MEDIAN, benchmark_change, run_metrics
+from raftfast.comparisons.elections import MINIMUM, Elections
+
+
+def run_count_note(sides: Iterable[Elections]) -> str:
+    sizes = sorted({len(side.runs) for side in sides})
+    runs = counted(sizes[-1], "run")
+    if len(sizes) > 1:
+        runs = f"{sizes[0]} to {runs}"
+    return f"Each side has {runs}. A change counts only if it exceeds the run-to-run variation."
+
+
+def hidden_medians(benchmarks: Mapping[str, Sequence[Elections]], option: str) -> Iterator[str]:
+    """Name the benchmarks whose minimum hides a slowdown, which happens if rounds are random."""
+    names = [name for name, (old, new) in benchmarks.items() if _hides_slowdown(old, new)]
+    if names:
+        yield (
+            f"The median round is slower in {listed(short_names(names))}, but the fastest round is "
+            f"not. To judge medians, add {option}."
+        )
+
+
+def _hides_slowdown(old: Elections, new: Elections) -> bool:
+    if not {MINIMUM, MEDIAN} <= set(run_metrics([old, new])):
+        return False
+    is_median_slower = benchmark_change(old, new, MEDIAN).verdict == SLOWER
+    return is_median_slower and benchmark_change(old, new, MINIMUM).verdict != SLOWER
+
+
+def failure_notes(benchmark: str, sides: Mapping[str, Elections]) -> Iterator[str]:
+    for place, side in sides.items():
+        if not side.sample.seen:
+            yield f"Every run of {benchmark or 'the benchmark'} failed in {place}."
+        elif failures := sum(run.failures for run in side.runs):
+            rounds = counted(sum(run.rounds for run in side.runs), "round")
+            yield f"{benchmark or 'The benchmark'} failed in {failures:,} of {rounds} in {place}."
+        if absences := sum(not run.rounds for run in side.runs):
+            yield f"{benchmark} is absent from {absences} of {len(side.runs)} runs in {place}."

@@ -1,0 +1,14 @@
+"""Converts a result for measured elections to its subclass for benchmarks."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from typing import Any, TypeVar
+
+_Subclass = TypeVar("_Subclass")
+
+
+def extended(instance: Any, subclass: type[_Subclass], **more: Any) -> _Subclass:
+    """Return a dataclass's values, and `more` values, as an instance of one of its subclasses."""
+    values = {field.name: getattr(instance, field.name) for field in fields(instance)}
+    return subclass(**values | more)

@@ -1,0 +1,13 @@
+"""The quantity on the axis of a plot. Reports can import it without matplotlib."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Quantity(NamedTuple):
+    """What measured values are, such as "time" or "memory", if they are not election times."""
+
+    name: str
+    unit: str
+    unit_ms: float

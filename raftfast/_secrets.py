@@ -25,7 +25,8 @@ _PARAMETER = r"""(?ix)
     )
     [^&\#\s'",]*? (?= [&\#\s'",] | :\s | $ )
 """
-_UP_TO_LAST_AT = r"(?s)://(?:(?!://).)*@"
+# After a host name and a slash, an @ belongs to the path, as in https://example.org/raft@v2.
+_UP_TO_LAST_AT = r"(?s)://(?![\w-]+(?:\.[\w-]+)+/)(?:(?!://).)*@"
 _SECRET_WORDS = ("token", "secret", "password")
 
 

@@ -151,3 +151,8 @@ def test_an_exception_hides_the_login_too():
     with pytest.raises(raftfast.InputError) as caught:
         raftfast.tune(f"http://{LOGIN}127.0.0.1:1")
     assert "horse" not in str(caught.value)
+
+
+@pytest.mark.parametrize("url", ["https://example.org/a/raft@v2", "git+ssh://git.example/b@main"])
+def test_a_revision_in_a_path_is_no_login(url):
+    assert public_value(f"src={url}") == f"src={url}"

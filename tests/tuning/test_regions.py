@@ -135,18 +135,23 @@ def test_zeros_are_dropped_although_the_median_probe_of_their_end_opens_a_connec
     assert links_ms(tmp_path, probes_ms) == pytest.approx([50] * 3, rel=0.1)
 
 
-def cluster_with(tmp_path, round_trips_ms, trips, pings_ms=()):
-    """Read the page of a member whose connecting probes take this number of round trips."""
+def cluster_with(tmp_path, round_trips_ms, trips, pings_ms=(), members=("a1", "b2")):
+    """Read the pages of members whose connecting probes take this number of round trips."""
     name = "etcd_network_peer_round_trip_time_seconds"
-    lines = ['etcd_server_version{server_version="3.5.12"} 1', 'etcd_server_id{server_id="a1"} 1']
-    lines += ["etcd_server_has_leader 1", "etcd_server_leader_changes_seen_total 1"]
-    for peer, round_trip_ms in zip(("b2", "c3"), round_trips_ms, strict=True):
-        found = probes([round_trip_ms, trips * round_trip_ms] * 50)
-        for limit_s, count in found.counts.items():
-            limit = "+Inf" if limit_s == math.inf else limit_s
-            lines.append(f'{name}_bucket{{To="{peer}",le="{limit}"}} {count}')
-        lines += [f'{name}_sum{{To="{peer}"}} {found.sum_s}', f'{name}_count{{To="{peer}"}} 100']
-    (tmp_path / "metrics.txt").write_text("\n".join([*lines, ""]), encoding="utf-8")
+    near_ms, far_ms = round_trips_ms
+    peers = {"a1": {"b2": near_ms, "c3": far_ms}, "b2": {"a1": near_ms, "c3": far_ms}}
+    for member in members:
+        lines = ['etcd_server_version{server_version="3.5.12"} 1']
+        lines += [f'etcd_server_id{{server_id="{member}"}} 1']
+        lines += ["etcd_server_has_leader 1", "etcd_server_leader_changes_seen_total 1"]
+        for peer, round_trip_ms in peers[member].items():
+            found = probes([round_trip_ms, trips * round_trip_ms] * 50)
+            for limit_s, count in found.counts.items():
+                limit = "+Inf" if limit_s == math.inf else limit_s
+                lines.append(f'{name}_bucket{{To="{peer}",le="{limit}"}} {count}')
+            lines.append(f'{name}_sum{{To="{peer}"}} {found.sum_s}')
+            lines.append(f'{name}_count{{To="{peer}"}} 100')
+        (tmp_path / f"{member}.txt").write_text("\n".join([*lines, ""]), encoding="utf-8")
     for number, ping_ms in enumerate(pings_ms):
         reply = f"64 bytes from 10.0.0.{number}: icmp_seq=1 ttl=64 time={ping_ms} ms\n"
         (tmp_path / f"ping{number}.txt").write_text(reply * 5, encoding="utf-8")
@@ -176,3 +181,8 @@ def test_without_a_ping_the_round_trips_are_upper_bounds(tmp_path, round_trip_ms
     else:
         assert data.rtt_ms[0][1] >= round_trip_ms
         assert any("round trips are upper bounds" in note for note in data.notes)
+
+
+def test_the_ping_of_a_link_without_a_metric_is_no_sign_of_tls(tmp_path):
+    data = cluster_with(tmp_path, [88, 88], trips=2, pings_ms=[53], members=["a1"])
+    assert sorted(data.rtt_ms[0]) == pytest.approx([0, 88, 88], rel=0.01)

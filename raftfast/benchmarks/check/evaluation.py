@@ -101,8 +101,11 @@ def _check_single_files(
     tolerance = file_tolerance(sides)
     if is_replaced or tolerance:
         tested = [threshold for threshold in tested if threshold not in defaults]
-    if tolerance and not is_replaced and any(threshold.metric == MEAN for threshold in defaults):
-        default = _slowdown_threshold(MEAN, tolerance)
+    # If the user has turned off the mean, the median takes its place.
+    defaulted = {threshold.metric for threshold in defaults}
+    metric = next((metric for metric in (MEAN, MEDIAN) if metric in defaulted), None)
+    if tolerance and metric and not is_replaced:
+        default = _slowdown_threshold(metric, tolerance)
         (untested if _has_no_test(default, sides) else tested).append(default)
 
     results = evaluate_rounds(name, tested, configured, sides)

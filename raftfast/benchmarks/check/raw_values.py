@@ -9,9 +9,14 @@ import numpy as np
 
 from raftfast.benchmarks.run_times import values_ms, without_timer
 from raftfast.benchmarks.runs import failed_rounds
-from raftfast.checks.evaluation.raw_values import FailureTerms, RawSide, RawTimes, measured_values
+from raftfast.checks.evaluation.raw_values import (
+    TIMES_MIN,
+    FailureTerms,
+    RawSide,
+    RawTimes,
+    measured_values,
+)
 from raftfast.comparisons.elections import Elections, applies_to
-from raftfast.comparisons.measurements.misfit import TIMES_MIN
 from raftfast.statistics.observed import observed
 
 ROUND_TERMS = FailureTerms("failed", "every round failed")

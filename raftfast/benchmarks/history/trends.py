@@ -19,7 +19,7 @@ from raftfast.benchmarks.run_times import (
     UNDECIDED,
     RunTimes,
 )
-from raftfast.benchmarks.runs import FAILED, MEAN, MEDIAN, has_single_value
+from raftfast.benchmarks.runs import FAILED, MEAN, MEDIAN, has_few_runs, has_single_value
 from raftfast.checks.evaluation.power import AlarmBudget
 from raftfast.checks.history.measured_steps import ALPHA_BODY
 from raftfast.checks.history.result import HistoryPoint, HistoryStep
@@ -79,10 +79,17 @@ def with_steps(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> Ben
     points = trend.course
     kept = search.without_outliers(points)
     steps = search.steps(kept)
+    has_jump = replace(trend, steps=steps).main_step is not None
     if not search.limits and len(kept) >= RUNS_MIN and all(point.value for point in kept):
         lasting = {kept[place].version for place in steps_of_runs([point.value for point in kept])}
-        steps = [step for step in steps if step.version in lasting]
-    is_gradual = not steps and len(points) == len(sides)
+        # Several runs of each version show their own noise, so their steps need no such test.
+        repeated = {
+            after.version
+            for before, after in pairwise(kept)
+            if not has_few_runs([sides[before.version], sides[after.version]], trend.metric)
+        }
+        steps = [step for step in steps if step.version in lasting | repeated]
+    is_gradual = not steps and not has_jump and len(points) == len(sides)
     return replace(
         trend,
         steps=steps,

@@ -19,9 +19,7 @@ def baseline_name(check_path: str) -> str:
     check = Path(check_path)
     others = [path for path in check.parent.glob("*.toml") if path.name != check.name]
     claimed = {_named_baseline(path) for path in others}
-    own = _named_baseline(check)
-    if own is None and check.name == DEFAULT_FILE and check.is_file():
-        own = DEFAULT_BASELINE  # The key is optional, and the manual pairs these two names.
+    own = own_baseline(check_path)
     if own and own not in claimed:
         return own
     stem = check.stem if printable(check.stem) == check.stem else "check"
@@ -29,6 +27,15 @@ def baseline_name(check_path: str) -> str:
     names = chain([DEFAULT_BASELINE, f"{stem}.baseline.json"], numbered)
     unclaimed = (name for name in names if name not in claimed)
     return next(name for name in unclaimed if not os.path.lexists(check.parent / name))
+
+
+def own_baseline(check_path: str) -> str | None:
+    """Return the baseline that an existing check file uses."""
+    check = Path(check_path)
+    own = _named_baseline(check)
+    if own is None and check.name == DEFAULT_FILE and check.is_file():
+        return DEFAULT_BASELINE  # The key is optional, and the manual pairs these two names.
+    return own
 
 
 def _named_baseline(path: Path) -> str | None:

@@ -117,11 +117,13 @@ def variants(
         values_by_axis.append([axis.values(i) for i in range(len(axis))])
     options = {axis.keys[0]: axis.source for axis in axes}
     sides = []
+    names = [_base_name(base) for base in bases]
     for number, base in enumerate(bases or [None], 1):
         source = _base_source(base, common)
         origin = {}
         if len(bases) > 1:
-            origin[_kind(base)] = _base_name(base) or f"side {number}"
+            name = _base_name(base)
+            origin[_kind(base)] = name if name and names.count(name) == 1 else f"side {number}"
         for parts in itertools.product(*values_by_axis):
             values = {key: value for part in parts for key, value in part.items()}
             sides.append(_variant(source, origin, values, options))

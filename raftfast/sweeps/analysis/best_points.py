@@ -272,6 +272,8 @@ class _Query:
         self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
         self.has_constraints = len(self.key_filters) < len(filters)
         self.filtered_columns = [row_filter.column for row_filter in filters]
+        # A default constraint must not move its column, because scripts may count the columns.
+        self.users_columns = [row_filter.column for row_filter in result.conditions(where)]
 
 
 class _Layout:
@@ -283,7 +285,7 @@ class _Layout:
         swept_parts = [key for key in self.keys if key in PART_KEYS]
         self.ranges = list(dict.fromkeys(map(_whole_key, swept_parts)))
         already_shown = ("point", *query.sort_columns, *self.keys, *self.ranges)
-        extra = _extra_columns(result, more, query.filtered_columns)
+        extra = _extra_columns(result, more, query.users_columns)
         self.extra = [name for name in extra if name not in already_shown]
 
 

@@ -146,3 +146,28 @@ def test_a_folder_of_plain_files_is_pooled():
     write_run("new/run.txt", go(rounds(2500, 0.1)))
     with pytest.raises(raftfast.InputError, match="move it out of the folder"):
         raftfast.check(measured="new", against="old")
+
+
+@pytest.mark.parametrize(("factor", "expected"), [(1.1, 0), (1.6, 3)])
+def test_the_median_of_code_is_checked_if_its_mean_is_off(factor, expected):
+    write_run("old", pytest_json(rounds(5, 0.02)))
+    write_run("new", pytest_json(rounds(5 * factor, 0.02)))
+    assert check("--threshold", "mean=off")[0] == expected
+
+
+@pytest.mark.parametrize("pattern", ["election {}", "election {:02}", "raft10 trial {:03}"])
+def test_names_that_count_the_trials_are_elections(pattern):
+    for side, mean_ms in ("old", 1000), ("new", 1500):
+        times_ms = enumerate(rounds(mean_ms, 0.1, size=30)[NAME], 1)
+        records = [{"name": pattern.format(i), "unit": "ms", "value": ms} for i, ms in times_ms]
+        write_run(side, records)
+    assert check()[0] == 3
+
+
+@pytest.mark.parametrize(("size", "expected"), [(2, 0), (3, 3), (9, 3)])
+def test_a_tenfold_median_of_three_stated_rounds_is_a_breach(size, expected):
+    for side, median_s in ("old", 0.002), ("new", 0.02):
+        stats = {"rounds": size, "iterations": 1, "min": 0.0019, "stddev": 0.3 * median_s}
+        stats |= {"q1": 0.96 * median_s, "median": median_s, "q3": 1.1 * median_s, "mean": median_s}
+        write_run(side, {"benchmarks": [{"name": NAME, "stats": stats}]})
+    assert check("--threshold", "min<=+10%")[0] == expected

@@ -273,3 +273,17 @@ def test_a_lasting_regression_comes_before_other_steps():
     assert headline_of(*benchmarks).startswith("C became slower")
     failures = stepping("D", [0, 0.1, 0.2], "rate.censored", verdict="undecided")
     assert headline_of(*benchmarks, failures).startswith("D became less reliable")
+
+
+@pytest.mark.parametrize(
+    ("levels_ms", "steps"), [([10] * 7 + [12], [7]), ([10] * 4 + [20] + [10] * 3, [4, 5])]
+)
+def test_repeated_runs_confirm_a_step_of_a_single_version(tmp_path, levels_ms, steps):
+    folders = [tmp_path / f"v{version}" for version in range(len(levels_ms))]
+    for folder, level_ms in zip(folders, levels_ms, strict=True):
+        folder.mkdir()
+        for run in range(3):
+            times_ms = [level_ms * (1 + 0.002 * (run + i)) for i in range(5)]
+            write_run(folder / f"{run}.txt", go({"BenchmarkA": times_ms}))
+    (trend,) = history(*folders).trends
+    assert ([step.version for step in trend.steps], trend.is_drift) == (steps, False)

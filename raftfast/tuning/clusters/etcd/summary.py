@@ -639,7 +639,11 @@ class EtcdSummary:
     @cached_property
     def _handshakes(self) -> Handshakes:
         links = [link for page in self.pages for link in page.probes]
-        return infer_handshakes(links, self.pings_ms)
+        measured = {
+            frozenset((page.member, peer)) for page in self.pages for peer in page.round_trips
+        }
+        members = {member for link in measured for member in link}
+        return infer_handshakes(links, self.pings_ms, math.comb(len(members), 2) - len(measured))
 
     def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
         """Return the round trips between members, using ping where metrics are missing."""
@@ -647,7 +651,7 @@ class EtcdSummary:
         if self._handshakes.may_have_tls:
             self.notes.append(
                 "If the members use TLS, the round trips are upper bounds. For exact values, add "
-                "the output of ping."
+                "the output of ping, and the metrics of all members."
             )
         links_ms: dict[frozenset[str | None], float] = {}
         for page in self.pages:

@@ -58,11 +58,18 @@ class Handshakes(NamedTuple):
     longest_probe_ms: float = 0.0
 
 
-def infer_handshakes(links: Sequence[Probes], pings_ms: Sequence[float]) -> Handshakes:
-    """All links of a cluster use the same protocol, so each link is evidence for the others."""
+def infer_handshakes(
+    links: Sequence[Probes], pings_ms: Sequence[float], unmeasured: int
+) -> Handshakes:
+    """All links of a cluster use the same protocol, so each link is evidence for the others.
+
+    `unmeasured` is the number of links without probes.
+    """
 
     def agreeing_pings(trips: int) -> int:
-        return sum(any(link.agrees(ping_ms, trips) for link in links) for ping_ms in pings_ms)
+        count = sum(any(link.agrees(ping_ms, trips) for link in links) for ping_ms in pings_ms)
+        # The ping of a shorter link without probes can look like TLS on a longer link.
+        return count if trips == WITHOUT_TLS else count - unmeasured
 
     distant = [link for link in links if link.round_trip_ms(WITHOUT_TLS) >= _DISTANT_MS]
     with_tls = [trips for trips in _WITH_TLS if not any(link.refutes(trips) for link in distant)]

@@ -50,10 +50,13 @@ def kept_stalls(
 ) -> tuple[Any, float | None]:
     """Return the given stalls and crashes, and the stored ones for those that are not given."""
     # The destination comes first, because it may have been started with other stalls.
-    stored = stall_arguments(_stored_stalls(destination) or _stored_stalls(source))
-    if not stored:
+    options = _stored_stalls(destination) or _stored_stalls(source)
+    if not options:
         return stalls, crashes_per_month
-    if stalls is None:
+    stored = stall_arguments(options)
+    # The sweep chooses its default again. As an argument, it would count as the user's choice.
+    is_own_by_default = stored["stalls"] == "own" and options.get("is_default")
+    if stalls is None and not is_own_by_default:
         stalls = stored["stalls"]
     if crashes_per_month is None:
         crashes_per_month = stored["crashes_per_month"]

@@ -26,6 +26,7 @@ def test_given_stalls_replace_the_stall_metrics_that_nobody_asked_for():
     sweep = "sweep c.toml -L election-timeout=1000,2000 -n 20"
     stalls = "--stalls 1/day --stall-ms 2500"
     succeed(f"{sweep} -o later.db")
+    succeed("sweep later.db")
     succeed(f"sweep later.db {stalls}")
     succeed(f"{sweep} {stalls} -o first.db")
     assert succeed("export later.db") == succeed("export first.db")

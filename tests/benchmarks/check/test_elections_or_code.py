@@ -160,7 +160,8 @@ def test_names_that_count_the_trials_are_elections(pattern):
     for side, mean_ms in ("old", 1000), ("new", 1500):
         times_ms = enumerate(rounds(mean_ms, 0.1, size=30)[NAME], 1)
         records = [{"name": pattern.format(i), "unit": "ms", "value": ms} for i, ms in times_ms]
-        write_run(side, records)
+        del records[6]  # This trial has failed.
+        write_run(side, sorted(records, key=lambda record: record["name"]))
     assert check()[0] == 3
 
 

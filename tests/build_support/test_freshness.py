@@ -121,6 +121,7 @@ def pytest_after_a_change(both, tmp_path, monkeypatch):
     tests = (
         "__init__.py",
         "conftest.py",
+        "core/shortcut_scenarios.py",
         "core/shortcuts/lanes/test_lanes.py",
         "build_support/test_freshness.py",
     )

@@ -35,7 +35,7 @@ OUTPUTS = {
     f"compare {ETCD} -L latency=1,400 --metrics over_2s": "elections over 2 s occur",
     "compare paper -n 50 -L latency=1,100 --metrics longest_outage_ms.mean": "times as long",
     "compare etcd consul -n 5 --scenario bridge --metrics mean": "unavailable_ms.mean",
-    "compare paper etcd -n 20 --strategy uniform,slots": "differ in their network",
+    "compare paper etcd -n 20 --strategy uniform,slots": "preset=etcd-3.5: In a running cluster",
     "compare many.db --by latency": "averages over 2 groups",
     f"{SWEEP} --stalls 1/day --stall-ms 9 --metrics failover_ms --format csv": "nodes,failover_ms",
     f"{SWEEP} --shard 3/3 --dry-run": "no points",

@@ -59,3 +59,14 @@ def test_two_scenarios_of_one_preset_are_two_conditions():
     near, far = (raftfast.Scenario.preset("paper").replace(latency=ms) for ms in (1, 10))
     compared = raftfast.compare(near, far, strategies=["uniform", "quick-retry"], trials=200)
     assert len({row["condition"] for row in compared.rows()}) == 2
+
+
+@pytest.mark.follows("Save a baseline with --save FILE")
+@pytest.mark.usefixtures("untimed_checks")
+def test_the_advice_completes_a_check_without_any_baseline():
+    check = "check etcd -n 100 --threshold mean<=+5%"
+    done = run_cli(*check.split(), cwd=Path.cwd())
+    assert done.returncode == 4
+    assert "Save a baseline with --save FILE" in " ".join(done.stdout.split())
+    succeed(f"{check} --save b.json")
+    succeed(f"{check} --against b.json")

@@ -40,9 +40,8 @@ def test_histograms_give_the_same_results_as_samples(keys, jobs, monkeypatch):
 @compiled
 def test_a_run_too_large_for_memory_says_so_and_still_shows_the_tail(monkeypatch, tmp_path):
     monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
-    done = command(
-        "run", "etcd-3.5", "-n", "1e5", "--clients", "kubernetes", "--plot", "p.png", cwd=tmp_path
-    )
+    options = "-n", "1e5", "--clients", "kubernetes", "--plot", "p.png", "--verbose"
+    done = command("run", "etcd-3.5", *options, cwd=tmp_path)
     assert "only histograms were kept" in " ".join(done.stdout.split())
     assert "election_ms.p99.99 " in done.stdout and "p99.999" not in done.stdout
     done = command("run", "-n", "11", "--samples", "s.csv", cwd=tmp_path)

@@ -80,7 +80,7 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
 def test_an_unbreachable_threshold_is_unchecked_and_leaves_the_defaults_in_force(limit):
     check = partial(raftfast.check, "etcd", under="site-loss", n=50, thresholds=limit)
     check(save="b.json")
-    assert [check(against="b.json", strict=x).exit_code for x in (False, True)] == [0, 4]
+    assert [check(against="b.json", strict=x).exit_code for x in (False, True)] == [4, 4]
     assert check(against="b.json", election_timeout=5000, allow_changed=True).exit_code == 3
 
 

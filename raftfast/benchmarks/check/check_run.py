@@ -133,7 +133,7 @@ class BenchmarkCheck(CheckRun):
 
 def _unmatched_result(name: str, side: Elections, status: str) -> CheckResult:
     unit = side.method.count_unit
-    return BenchmarkResult(name, _best_metric(side), None, status, series=name, own_unit=unit)
+    return BenchmarkResult(name, _best_metric(side), None, status, benchmark=name, count_unit=unit)
 
 
 def _best_metric(side: Elections) -> str:

@@ -42,5 +42,5 @@ def _breached(title: str) -> FailedPart:
     name = part_name(title)
     threshold = Threshold(CENSORED, "<= 0", of="value", high=0.0)
     message = "it did not compile, failed a test or crashed"
-    breach = BenchmarkResult(name, CENSORED, threshold, BREACHED, words=message, series=title)
+    breach = BenchmarkResult(name, CENSORED, threshold, BREACHED, words=message, benchmark=title)
     return FailedPart(name, [breach], "a Go package")

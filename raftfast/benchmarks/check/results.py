@@ -33,13 +33,13 @@ class BenchmarkResult(SeriesResult):
             return False
         if self.reference is None or self.value is None:
             return False
-        is_time = Metric.of(self.metric).is_time and not self.own_unit
+        is_time = Metric.of(self.metric).is_time and not self.count_unit
         return is_time and self.value > self.reference
 
     @property
     def own_phrases(self) -> tuple[str, str]:
         if Metric.of(self.metric).is_time:
-            now, before = (time_text(ms, self.own_unit) for ms in (self.value, self.reference))
+            now, before = (time_text(ms, self.count_unit) for ms in (self.value, self.reference))
             return f"{self.label} {now}", before
         percentage = value(self.metric, self.value)  # This is in per cent, but without "%".
         before = "" if self.reference is None else f"{value(self.metric, self.reference)} %"
@@ -76,7 +76,7 @@ class CheckedBenchmark(CheckedElections):
 
     def own_result(self, result: CheckResult) -> CheckResult:
         unit = self.elections.method.count_unit
-        return extended(result, BenchmarkResult, series=self.series, own_unit=unit)
+        return extended(result, BenchmarkResult, benchmark=self.series, count_unit=unit)
 
     def raw_values(self) -> RawValues:
         # The medians of the new runs may lose timer overhead that the `earlier` runs lack.

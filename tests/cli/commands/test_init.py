@@ -289,7 +289,7 @@ class SlowsDown:
 
     def timeout_ms(self, draw):
         self.campaigns += draw.campaigning
-        return draw.uniform_ms + 0.1 * draw.low_ms * self.campaigns
+        return draw.uniform_ms + 0.2 * draw.low_ms * self.campaigns
 
 
 @pytest.mark.slow

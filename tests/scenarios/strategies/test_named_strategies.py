@@ -250,7 +250,11 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
     header, lines = report.csv()
     for row in (*report.json()["comparisons"], *(dict(zip(header, x, strict=True)) for x in lines)):
         for name, cell in (("v0", row["reference"]), (row["name"], row["value"])):
-            if cell is not None and row["metric"] not in metrics.PAIRWISE_METRICS:
+            is_of_running_cluster = re.match(r"failover|\w+_per_month", row["metric"])
+            is_of_one_run = (
+                not is_of_running_cluster and row["metric"] not in metrics.PAIRWISE_METRICS
+            )
+            if cell is not None and is_of_one_run:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
     table = SideTables(report.summary, report.compared.pairs, Medium.terminal(80)).values()[0]

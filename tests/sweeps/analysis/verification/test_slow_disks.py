@@ -67,7 +67,7 @@ def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(passing_checks, 
     vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1.25, 22.5]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         text = " ".join(str(result.recommend()).split())
-    assert text.count(" x ") == text.count("unstable: 50 needless a month") == 1
+    assert text.count(" x ") == text.count("unstable: 50 a month") == 1
 
 
 def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_checks, monkeypatch):
@@ -92,4 +92,4 @@ def test_a_row_that_misses_a_constraint_says_so_in_a_narrow_table(rough_rates):
     vary = {"scale": [1, 3], "nodes": [3, 5], "latency_ms": [1, 25]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, 300), trials=20) as result:
         text = " ".join(str(result.recommend()).split())
-    assert re.search(r" x 1 .* \d+ needless (elections )?a month > 3 ", text)
+    assert re.search(r" x 1 \d\d .* too many needless elections > 3 ", text)

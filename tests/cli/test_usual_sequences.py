@@ -64,9 +64,17 @@ def test_two_scenarios_of_one_preset_are_two_conditions():
 @pytest.mark.follows("Save a baseline with --save FILE")
 @pytest.mark.usefixtures("untimed_checks")
 def test_the_advice_completes_a_check_without_any_baseline():
-    check = "check etcd -n 100 --threshold mean<=+5%"
+    check = "check etcd -n 100 --threshold mean<=+5% --threshold p50<=5s"
     done = run_cli(*check.split(), cwd=Path.cwd())
     assert done.returncode == 4
     assert "Save a baseline with --save FILE" in " ".join(done.stdout.split())
     succeed(f"{check} --save b.json")
     succeed(f"{check} --against b.json")
+
+
+@pytest.mark.follows("the sweep does not try this value")
+def test_the_advice_lists_the_values_that_a_sweep_has_tried():
+    succeed("sweep etcd -L nodes=3,5 -n 20 -o s.db")
+    error = run_cli("top", "s.db", "--where", "nodes=4", cwd=Path.cwd()).stderr
+    _, command, *options = error.split("`")[1].split()
+    assert succeed(f"{command} s.db {' '.join(options)}").split() == ["cluster.nodes", "3", "5"]

@@ -98,9 +98,9 @@ def test_every_format_of_a_comparison_has_the_figures_of_its_table(line, drawn):
 def test_named_metrics_keep_the_plot_of_the_trials_and_the_running_columns(drawn):
     done = run(f"compare {DYNATUNE} -n 200 --metrics p50 --plot plot.svg --format csv -q")
     assert (drawn, done.stderr) == ([], "")
-    first, *_, last = csv.DictReader(done.stdout.splitlines())
-    assert (first["metric"], last["metric"]) == ("failover_ms", "election_ms.p50")
-    assert last["running_mean_ms"] == first["value"]
+    named, running, *_ = csv.DictReader(done.stdout.splitlines())
+    assert (named["metric"], running["metric"]) == ("election_ms.p50", "failover_ms")
+    assert named["running_mean_ms"] == running["value"]
 
 
 def test_the_running_columns_are_empty_if_nothing_was_measured():

@@ -96,7 +96,8 @@ def test_a_higher_layer_replaces_the_strategy_of_a_lower_layer():
 
 def test_a_detector_replaces_the_ticks_of_a_preset():
     options = "-L", "timeouts.detector=none,dynatune", "-p", "network.latency_ms=50", "-n200"
-    row = json_of("compare", "etcd-3.5", *options, "--metrics", "detect_ms.mean")["comparisons"][-1]
+    row = json_of("compare", "etcd-3.5", *options, "--metrics", "detect_ms.mean")["comparisons"][0]
+    assert row["metric"] == "detect_ms.mean"
     assert row["ratio"] < 0.2
     assert "timeouts.tick_ms = 0 instead of 100" in command("compare", "etcd-3.5", *options).stdout
 

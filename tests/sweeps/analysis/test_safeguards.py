@@ -26,6 +26,11 @@ def test_without_stalls_the_current_timeout_is_the_shortest():
     assert "Try" not in text
 
 
+def test_two_swept_timers_set_the_margin_together():
+    _, text = advice("paper", {"election_ms.low": [100, 200], "election_ms.ratio": [1.5, 2]})
+    assert "election_ms.low = 150 and election_ms.ratio = 2 set the minimum margin" in text
+
+
 @pytest.mark.parametrize(
     ("keys", "timeout_ms"),
     [

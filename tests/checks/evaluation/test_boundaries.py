@@ -1,5 +1,6 @@
 """The conditions that decide a verdict, each tested on both sides of its boundary."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -137,3 +138,33 @@ def test_the_guards_with_pauses_are_idle_and_outlast_their_pauses():
         start_ms = event["every_ms"] * 5 if "every_ms" in event else max(event["at_ms"])
         assert start_ms < scenario.stop.lasting_ms
     assert 0 in [scenario.value("scenario.writes_per_s") for scenario in pausing]
+
+
+def test_the_defaults_apply_if_the_baseline_did_not_wait_for_the_only_limited_time():
+    common = {"trials": 300, "jobs": 1}
+    raftfast.check("paper", save="b.json", **common)
+    changed = {"against": "b.json", "allow_changed": True, "stop.on": "committed"}
+    limit = ["committed_ms.mean <= +5%"]
+    verdict = raftfast.check("paper", thresholds=limit, scale=1.5, **changed, **common)
+    assert "election_ms.mean" in [breach.metric for breach in verdict.breaches]
+
+
+@pytest.mark.parametrize(
+    ("version", "kind", "is_advised"),
+    [
+        ("0.19.0", "", True),
+        ("0.19.0", 'kind = "leader-crash"', False),
+        (raftfast.__version__, "", False),
+    ],
+)
+def test_only_the_changed_default_gets_the_line_for_a_cold_start(
+    version, kind, is_advised, tmp_path
+):
+    Path("c.toml").write_text('nodes = 3\nkind = "cold-start"')
+    assert run_cli("check", "c.toml", "-n", "20", "--save", "b.json", cwd=tmp_path).returncode == 0
+    saved = json.loads(Path("b.json").read_text())
+    saved["raftfast"]["version"] = version
+    Path("b.json").write_text(json.dumps(saved))
+    Path("c.toml").write_text(f"nodes = 3\n{kind}")
+    done = run_cli("check", "c.toml", "-n", "20", "--against", "b.json", cwd=tmp_path)
+    assert (done.returncode, 'add the line kind = "cold-start"' in done.stderr) == (4, is_advised)

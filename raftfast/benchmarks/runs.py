@@ -227,7 +227,11 @@ def p_of_failures(*sides: Elections) -> float:
     return float(fisher_exact(table).pvalue)
 
 
+def shown_metric(side: Elections) -> str:
+    """Return the metric that a table shows for a benchmark that only one side has."""
+    return run_metrics([side])[0] if side.method.is_folder else MEAN
+
+
 def best_ms(side: Elections) -> float:
-    """Return the time that a table shows for a benchmark that only one side has."""
-    metric = run_metrics([side])[0] if side.method.is_folder else MEAN
-    return min(values_ms(side, metric))
+    """Return the `shown_metric` of the best run."""
+    return min(values_ms(side, shown_metric(side)))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -12,12 +11,12 @@ from raftfast.benchmarks.origins import mixture, origin_caveats
 from raftfast.benchmarks.outliers import outlier_clauses
 from raftfast.benchmarks.run_times import RUNS
 from raftfast.benchmarks.runs import (
-    MEAN,
     MORE_RUNS,
     best_ms,
     failure_rate,
+    finite,
     noise_caveats,
-    run_metrics,
+    shown_metric,
 )
 from raftfast.checks.check_run import CheckRun
 from raftfast.checks.evaluation.outcomes import CheckedElections, CheckedScenario
@@ -119,11 +118,11 @@ class BenchmarkCheck(CheckRun):
     def unmatched_results(self) -> Iterator[CheckResult]:
         """Yield a row for each benchmark that only one side has."""
         for name, side in self.removed:
-            yield replace(_unmatched_result(name, side, REMOVED), reference=_shown_ms(side))
+            yield replace(_unmatched_result(name, side, REMOVED), reference=finite(best_ms(side)))
         for part in self.benchmarks:
             if not part.before:
                 result = _unmatched_result(part.series, part.elections, NEW)
-                yield replace(result, value=_shown_ms(part.elections))
+                yield replace(result, value=finite(best_ms(part.elections)))
 
     def short_names(self) -> dict[str, str]:
         """A pytest benchmark is named without its file, unless that would make two names equal."""
@@ -133,15 +132,4 @@ class BenchmarkCheck(CheckRun):
 
 def _unmatched_result(name: str, side: Elections, status: str) -> CheckResult:
     unit = side.method.count_unit
-    return BenchmarkResult(name, _best_metric(side), None, status, benchmark=name, count_unit=unit)
-
-
-def _best_metric(side: Elections) -> str:
-    """Return the statistic that `best_ms` takes from each run."""
-    return run_metrics([side])[0] if side.method.is_folder else MEAN
-
-
-def _shown_ms(side: Elections) -> float | None:
-    """Return the time of a benchmark, or None if all its runs failed."""
-    time_ms = best_ms(side)
-    return time_ms if math.isfinite(time_ms) else None
+    return BenchmarkResult(name, shown_metric(side), None, status, benchmark=name, count_unit=unit)

@@ -17,6 +17,7 @@ from raftfast.statistics import breaches
 from raftfast.statistics.breaches import Hits, Limit
 from raftfast.statistics.differences import Difference
 from raftfast.statistics.summary import Ordered, repeated
+from .raw_values import ROUND_TERMS
 
 _QUARTERS = {"min": (0.0, 0.25), "p25": (0.25, 0.5), "p50": (0.5, 0.75), "p75": (0.75, 1.0)}
 """The statistic at which each quarter of the sorted rounds begins."""
@@ -26,7 +27,7 @@ class RoundsEvaluation(MeasuredEvaluation):
     """Evaluates the rounds of a benchmark."""
 
     counted = "rounds"
-    _failed = "failed"
+    _terms = ROUND_TERMS
 
     @property
     def _whole(self) -> Elections:

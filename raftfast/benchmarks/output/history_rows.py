@@ -299,8 +299,7 @@ def _lasting_steps(trends: Sequence[BenchmarkTrend]) -> Iterator[str]:
 
 def worst_slowdown(trends: Sequence[BenchmarkTrend]) -> BenchmarkTrend | None:
     def factor(trend: BenchmarkTrend) -> float:
-        first, last = trend.first_and_last
-        first_ms = trend.converted_first or first.value
-        return last.value / first_ms if first_ms else math.inf
+        _, last = trend.first_and_last
+        return last.value / trend.start if trend.start else math.inf
 
     return max((trend for trend in trends if trend.verdict == SLOWER), key=factor, default=None)

@@ -31,15 +31,16 @@ def new_sweep_advice(
     if not _is_command_known(parts):
         return "repeat the original sweep with your changes and another -o file"
 
-    changed_keys = {whole_key(axis.keys[0]) for axis in axes}
-    changed_keys |= {whole_key(text.partition("=")[0]) for text in overrides}
+    varied_keys = {whole_key(axis.keys[0]) for axis in axes}
+    stated_keys = {whole_key(text.partition("=")[0]) for text in overrides}
     if strategy:
-        changed_keys.add(whole_key("strategy"))
+        stated_keys.add(whole_key("strategy"))
+    changed_keys = varied_keys | stated_keys
 
     words = []
     if parts.base.source:
         words.append(as_argument(parts.base.source))
-    words += _unchanged_keys(parts, changed_keys)
+    words += _unchanged_keys(parts, varied_keys, stated_keys)
     words += repeat()[3:]  # The first words are `raftfast sweep PATH`.
     options = _stored_options(parts, changed_keys) | _stall_options(stalls)
     for option, value in options.items():
@@ -61,16 +62,16 @@ def _typed_axes(parts: SpecParts) -> list[Axis]:
     return [axis for axis in parts.axes if axis.source in ("-L", "-P")]
 
 
-def _unchanged_keys(parts: SpecParts, changed_keys: set[str]) -> list[str]:
-    """Return the stored sweep's -L and -p options, except those for the changed keys."""
+def _unchanged_keys(parts: SpecParts, varied_keys: set[str], stated_keys: set[str]) -> list[str]:
+    """Return the stored sweep's -L and -p options, except those that the command gives again."""
     words = []
     for axis in _typed_axes(parts):
         key = axis.keys[0]
-        if whole_key(key) not in changed_keys:
+        if whole_key(key) not in varied_keys:
             words += ["-L", f"{key}={list_text(key, axis.columns[0])}"]
     for layer in parts.base.over:
         for key, value in layer.values.items():
-            if whole_key(key) not in changed_keys:
+            if whole_key(key) not in stated_keys:
                 words += ["-p", f"{key}={without_hash(as_typed(key, value))}"]
     return words
 

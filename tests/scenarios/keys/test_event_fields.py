@@ -112,9 +112,8 @@ def test_a_built_in_scenario_has_no_event_field_keys(fault):
         Scenario.of("etcd", under=fault, **{"event[0].at_ms": 5})
 
 
-@pytest.mark.parametrize("other", ["-pevent[0].for=3", "-Levent[0].for=3,4"])
-def test_both_spellings_are_one_key_of_a_sweep(other):
-    done = command("sweep", file_with(PAUSE), "-Lfor=1,2", other, cwd=Path.cwd())
+def test_both_spellings_are_one_key_of_a_sweep():
+    done = command("sweep", file_with(PAUSE), "-Lfor=1,2", "-Levent[0].for=3,4", cwd=Path.cwd())
     assert done.returncode == InputError.exit_code
 
 

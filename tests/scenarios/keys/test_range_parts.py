@@ -118,11 +118,9 @@ def test_range_parts_work_in_sweep_files():
 @pytest.mark.parametrize(
     ("override", "varied"),
     [
-        (f"{KEY}.low=600", [f"{KEY}.low=500,700"]),
         (f"{KEY}.ratio=3", [f"{KEY}=[500,900],[600,900]"]),
         (f"{KEY}.ratio=3", ["election-timeout=500,700"]),
         (f"{KEY}.ratio=3", [f"{KEY}.low=500,700", f"{KEY}.high=900,990"]),
-        (f"{KEY}=[500,900]", [f"{KEY}.low=500,700", f"{KEY}.high=900,990"]),
     ],
 )
 def test_an_option_that_the_points_would_override_is_rejected(override, varied):

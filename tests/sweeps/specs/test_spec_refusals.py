@@ -164,10 +164,6 @@ def test_invalid_specs_are_rejected(tmp_path: Path, text: str, message: str) -> 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (
-            {"overrides": ["cluster.nodes=7"]},
-            "-p: cluster.nodes: value 7: the key varies in wan",
-        ),
         ({"overrides": ["cluster.node=7"]}, "-p: cluster.node: unknown key"),
         ({"overrides": ["network.loss=7"]}, "-p: network.loss: value 7: must be a number between"),
         ({"overrides": ["trials=0"]}, "-p: trials: value 0: must be a whole number"),
@@ -178,13 +174,6 @@ def test_invalid_specs_are_rejected(tmp_path: Path, text: str, message: str) -> 
         (
             {"axes": [parse_list("node.process_ms.constant=1,2")]},
             "-L: node.process_ms.constant: sets a part of the same value as node.process_ms, which",
-        ),
-        (
-            {
-                "axes": [parse_list("network.latency_ms.constant=1,2")],
-                "overrides": ["network.latency_ms=3"],
-            },
-            "-p: network.latency_ms: value 3: the key varies in",
         ),
         (
             {"axes": [parse_list("network.latency_ms.plus=1,2")]},

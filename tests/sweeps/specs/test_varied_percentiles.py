@@ -63,10 +63,9 @@ def test_a_keyword_argument_is_not_called_ineffective():
     [
         ("persist_ms.p99=5", "persist_ms.p99=20,60"),
         ("persist_ms=5", "persist_ms.p99=20,60"),
-        (f"persist_ms={TIMES}", "persist_ms=1,2"),
     ],
 )
-def test_an_option_of_which_nothing_would_remain_is_refused(given, varied):
+def test_a_varied_percentile_needs_another_one(given, varied):
     done = sweep("etcd", "-p", given, "-L", varied)
     assert done.returncode == 2
-    assert "the key varies in the sweep" in done.stderr
+    assert "must have two or more different percentiles" in done.stderr

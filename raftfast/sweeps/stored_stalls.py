@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +11,6 @@ import msgspec
 
 from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import FilePath
-from raftfast.errors import InputError
 from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.values.distributions import parse
 from .stalling_clusters import stored_crashes
@@ -26,11 +25,11 @@ class KeptLengths(dict[str, Any]):
         self.options = options
 
 
-def file_contents(for_ms: Mapping[str, Any]) -> dict[str, str]:
+def file_contents(for_ms: Mapping[str, Any], folder: Path) -> dict[str, str]:
     """Return the entry of the stall options that replaces a file of lengths, if there is one."""
     if not names_file("", for_ms):
         return {}
-    distribution = parse(for_ms, Origin("stall_ms"), Path())
+    distribution = parse(for_ms, Origin("stall_ms"), folder)
     return {"lengths": msgspec.json.encode(distribution).decode()}
 
 
@@ -69,14 +68,10 @@ def _stored_stalls(path: FilePath | None) -> dict[str, Any] | None:
         return None
     with closing(store):
         stalls = store.meta.stalls()
-        return _as_of_today(stalls) if stalls and store.meta.is_outdated() else stalls
-
-
-def _as_of_today(stalls: dict[str, Any]) -> dict[str, Any]:
-    """Return the stalls of an outdated sweep, with its file of lengths read again if possible."""
-    # Earlier releases stored one crash a month if the user gave no rate.
-    stalls = {"has_own_crashes": stalls["crashes"] == 1, **stalls}
-    if stalls["for_ms"]:
-        with suppress(InputError):
-            return stalls | file_contents(stalls["for_ms"])
-    return stalls
+        if not stalls or not store.meta.is_outdated():
+            return stalls
+        if stalls["for_ms"] and "lengths" not in stalls:
+            # The oldest releases stored only the name of a file of lengths.
+            stalls |= file_contents(stalls["for_ms"], Path(store.spec().parts.base.folder))
+        # Earlier releases stored one crash a month if the user gave no rate.
+        return {"has_own_crashes": stalls["crashes"] == 1, **stalls}

@@ -25,7 +25,7 @@ from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES
 from raftfast.statistics.differences import UNKNOWN, quotient
 from raftfast.statistics.ranks import chance_of_ranks
 from .outliers import without_outliers
-from .run_times import FASTER, SINGLE_VALUE_TOLERANCE, SLOWER, TOLERANCE, UNDECIDED
+from .run_times import FASTER, SLOWER, UNDECIDED
 from .runs import (
     MEAN,
     are_runs,
@@ -37,6 +37,7 @@ from .runs import (
     finite,
     is_benchmark,
     p_of_failures,
+    run_tolerance,
     values_ms,
 )
 from .subclasses import extended
@@ -62,8 +63,7 @@ def compare_benchmark_files(
 
     def compared(benchmarks: Sequence[Mapping[str, Elections]]) -> list[Compared]:
         if by_runs:
-            tolerance = TOLERANCE if band is None else band
-            parts = [compare_runs(sides, first, tolerance, metrics) for sides in benchmarks]
+            parts = [compare_runs(sides, first, band, metrics) for sides in benchmarks]
         else:
             references = [first] * len(benchmarks)
             effective_band = BAND if band is None else band
@@ -84,9 +84,10 @@ def _failure_words(sides: Sequence[Elections], longest_ms: float) -> str:
 
 
 def compare_runs(
-    sides: Mapping[str, Elections], reference: str, tolerance: float, metrics: Sequence[str]
+    sides: Mapping[str, Elections], reference: str, band: float | None, metrics: Sequence[str]
 ) -> Compared:
     """Compare the sides of one benchmark with its reference."""
+    tolerance = run_tolerance(list(sides.values())) if band is None else band
     old = sides[reference]
     chosen = chosen_metrics(list(sides.values()), metrics)
     pairs = []
@@ -124,15 +125,15 @@ def _time_row(old: Elections, new: Elections, metric: str, tolerance: float) -> 
     return _row(metric, finite(slowdown.old.best), finite(slowdown.new.best), p, verdict, phrase)
 
 
-def with_single_means(compared: Compared, tolerance: float | None) -> Compared:
+def with_single_means(compared: Compared, band: float | None) -> Compared:
     """Give verdicts on pairs of single means as `check` does, since no test can compare them."""
-    tolerance = SINGLE_VALUE_TOLERANCE if tolerance is None else tolerance
     sides = {side.name: side.measured for side in compared.sides}
     old = sides[compared.reference]
 
     def judged(row: Comparison, new: Elections) -> Comparison:
         if row.metric != MEAN or not is_benchmark([old, new]) or not are_single_means([old, new]):
             return row
+        tolerance = run_tolerance([old, new]) if band is None else band
         verdict = benchmark_change(old, new, MEAN, tolerance).verdict
         if verdict not in _VERDICTS:
             return row

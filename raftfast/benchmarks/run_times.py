@@ -17,8 +17,9 @@ from raftfast.readers.run_summary import RunSummary
 from raftfast.statistics.breaches import Limit
 
 TOLERANCE = 0.15
-SINGLE_VALUE_TOLERANCE = 1.0
-"""The tolerance for a single mean. Unchanged code doubled in 1 of 965 recorded comparisons."""
+SINGLE_VALUE_TOLERANCE = 0.5
+"""The tolerance for a single mean. It fails about 5 % of the unchanged builds in public histories,
+and finds nearly all doublings."""
 SINGLE_ROUND_TOLERANCE = 2.0
 """The tolerance for a single round. Recorded failovers tripled in 1 of 300 comparisons."""
 RUNS = 3

@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Sequence
 
+from msgspec.structs import replace
+
 from raftfast._util.error_messages import Origin
 from raftfast._util.wording import fitting_unit, joined
 from raftfast.checks.result import short_metric
@@ -18,6 +20,7 @@ from .run_times import (
     RUNS,
     SINGLE_ROUND_TOLERANCE,
     SINGLE_VALUE_TOLERANCE,
+    SLOWER,
     TOLERANCE,
     RunChange,
 )
@@ -78,12 +81,34 @@ def file_tolerance(sides: Sequence[Elections]) -> float | None:
     """Return the default tolerance of the mean in single files, or None for that of elections."""
     if sides[-1].method.count_unit:
         return TOLERANCE
-    if are_single_means(sides):
-        return SINGLE_VALUE_TOLERANCE
-    if all(map(has_single_value, sides)):
-        return SINGLE_ROUND_TOLERANCE
-    show_spread = all(side.method.tool and not has_single_value(side) for side in sides)
-    return TOLERANCE if show_spread and not are_elections(sides) else None
+    if any(map(has_single_value, sides)):
+        is_pair = all(map(has_single_value, sides))
+        return run_tolerance(sides) if is_pair or are_single_means(sides) else None
+    is_code = all(side.method.tool for side in sides) and not are_elections(sides)
+    return TOLERANCE if is_code else None
+
+
+def run_tolerance(sides: Sequence[Elections]) -> float:
+    """Return the default tolerance for runs, which is wider if no side shows any variation."""
+    if sides[-1].method.count_unit or not all(map(_is_one_time, sides)):
+        return TOLERANCE
+    return SINGLE_VALUE_TOLERANCE if are_single_means(sides) else SINGLE_ROUND_TOLERANCE
+
+
+def _is_one_time(side: Elections) -> bool:
+    if side.method.is_folder:
+        return sum(run.rounds for run in side.runs) < 2
+    return has_single_value(side)
+
+
+def compared_runs(side: Elections, other: Elections) -> Sequence[RunSummary]:
+    """Return a side's runs. Beside a single mean, each mean in a file counts as one run."""
+    has_several_means = side.are_means and not side.method.is_summary and side.size > 1
+    if side.method.is_folder or not has_several_means or not _is_one_time(other):
+        return side.runs
+    iterations = min(run.iterations for run in side.runs)
+    runs = [RunSummary.of([time_ms], are_means=True) for time_ms in side.sample.by_trial.tolist()]
+    return [replace(run, iterations=iterations) for run in runs]
 
 
 def unit_of_times(sides: Iterable[Elections]) -> tuple[str, float]:
@@ -185,7 +210,17 @@ def values_ms(side: Elections, metric: str) -> list[float]:
 def benchmark_change(
     old: Elections, new: Elections, metric: str, tolerance: float = TOLERANCE
 ) -> RunChange:
-    return run_times.judge_change(old.runs, new.runs, Metric.of(metric).statistic, tolerance)
+    old_runs, new_runs = compared_runs(old, new), compared_runs(new, old)
+    return run_times.judge_change(old_runs, new_runs, Metric.of(metric).statistic, tolerance)
+
+
+def has_slower_median(old: Elections, new: Elections) -> bool:
+    """Return whether the minimum hides a slowdown, which happens if the rounds are random."""
+    if not {MINIMUM, MEDIAN} <= set(run_metrics([old, new])):
+        return False
+    tolerance = run_tolerance([old, new])
+    is_median_slower = benchmark_change(old, new, MEDIAN, tolerance).verdict == SLOWER
+    return is_median_slower and benchmark_change(old, new, MINIMUM, tolerance).verdict != SLOWER
 
 
 def finite(value: float) -> float | None:

@@ -18,12 +18,15 @@ from raftfast.benchmarks.runs import (
     MEDIAN,
     are_runs,
     available_statistics_message,
+    compared_runs,
     fails_more_often,
     failure_rate,
     file_tolerance,
     finite,
     has_single_value,
+    has_slower_median,
     run_metrics,
+    run_tolerance,
 )
 from raftfast.checks.evaluation.power import are_within_amounts
 from raftfast.checks.evaluation.significance import threshold_limits
@@ -41,6 +44,7 @@ from raftfast.checks.thresholds import (
 )
 from raftfast.comparisons.elections import CENSORED, MINIMUM, Elections
 from raftfast.comparisons.metrics import is_rate
+from raftfast.readers.run_summary import RunSummary
 from raftfast.statistics.breaches import Limit
 from raftfast.statistics.metric import Metric
 from .rounds import evaluate_rounds
@@ -59,11 +63,20 @@ def check_benchmark(
     """Return a result for each threshold. The baseline, if there is one, is the first side."""
     applicable = applicable_thresholds(configured, sides[-1])
     if are_runs(sides):
-        return [
-            _check_runs(name, threshold, sides)
-            for threshold in _folder_thresholds(applicable, configured, sides)
-        ]
-    return _check_single_files(name, applicable, configured, sides)
+        thresholds = _folder_thresholds(applicable, configured, sides)
+        results = [_check_runs(name, threshold, sides) for threshold in thresholds]
+    else:
+        results = _check_single_files(name, applicable, configured, sides)
+    return [result if result.threshold in applicable else _shown(result) for result in results]
+
+
+def _shown(result: CheckResult) -> CheckResult:
+    """Make a rise undecided if only the wide default for a single value lets it pass."""
+    is_compared = result.counted == RUNS and result.metric != CENSORED
+    if not is_compared or result.status != OK or not result.reference or result.value is None:
+        return result
+    has_risen = result.value > (1 + TOLERANCE) * result.reference
+    return replace(result, status=UNDECIDED) if has_risen else result
 
 
 def _folder_thresholds(
@@ -75,7 +88,12 @@ def _folder_thresholds(
         limits_slowdown(threshold) and threshold.metric in available for threshold in applicable
     )
     if not is_replaced and configured.get(available[0]) != ():
-        thresholds.insert(0, _slowdown_threshold(available[0], TOLERANCE))
+        tolerance = run_tolerance(sides)
+        thresholds.insert(0, _slowdown_threshold(available[0], tolerance))
+        # Medians are noisier than minima, so only a clear slowdown of theirs is reported.
+        is_code = available[0] == MINIMUM and len(sides) > 1
+        if is_code and configured.get(MEDIAN) != () and has_slower_median(sides[0], sides[-1]):
+            thresholds.insert(1, _slowdown_threshold(MEDIAN, tolerance))
     if CENSORED not in configured and failure_rate(sides[-1]):
         thresholds.append(Threshold(CENSORED, "<= +0", of="change", high=0.0))
     return thresholds
@@ -151,9 +169,12 @@ def _check_runs(name: str, threshold: Threshold, sides: Sequence[Elections]) -> 
 
 def judgements(threshold: Threshold, sides: Sequence[Elections]) -> list[Judgement]:
     """Evaluate each bound of a threshold on a time metric."""
-    old = sides[0].runs if threshold.is_relative else ()
+    old: Sequence[RunSummary] = ()
+    new = sides[-1].runs
+    if threshold.is_relative:
+        old, new = compared_runs(sides[0], sides[-1]), compared_runs(sides[-1], sides[0])
     statistic = Metric.of(threshold.metric).statistic
-    return [judge(old, sides[-1].runs, statistic, bound) for bound in threshold_limits(threshold)]
+    return [judge(old, new, statistic, bound) for bound in threshold_limits(threshold)]
 
 
 def _check_times(

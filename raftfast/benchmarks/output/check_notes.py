@@ -16,16 +16,16 @@ from raftfast.benchmarks.runs import (
     are_elections,
     file_tolerance,
     run_metrics,
+    run_tolerance,
     values_ms,
 )
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, limits_slowdown
-from raftfast.comparisons.elections import CENSORED, MINIMUM
+from raftfast.comparisons.elections import CENSORED
 from raftfast.statistics.metric import Metric
 from .drawn_runs import DrawnRuns
 from .notes import (
     failure_notes,
-    hidden_medians,
     run_count_note,
 )
 
@@ -95,15 +95,9 @@ def _notes(parts: Sequence[CheckedBenchmark], has_rows: bool) -> Iterator[str]:
         results = (result for part in passed for result in part.results)
         if any(result.status == UNDECIDED and not result.words for result in results):
             yield (
-                "An undecided benchmark passes, because its runs vary too much to tell. To decide "
-                "it, add runs of both versions."
+                "An undecided benchmark passes, because its runs cannot tell the change from "
+                "noise. To decide it, add runs of both versions."
             )
-        by_minimum = {
-            part.series: part.sides
-            for part in passed
-            if {result.metric for result in part.results} == {MINIMUM}
-        }
-        yield from hidden_medians(by_minimum, "--threshold 'p50<=+15%'")
     if any(not part.are_runs or part.has_few_runs for part in compared):
         yield MORE_RUNS
     for part in parts:
@@ -119,7 +113,7 @@ def _assumption(report: BenchmarkCheck) -> Iterator[str]:
     timed = [part for part in compared if not part.elections.method.count_unit]
     elections = [part.series for part in timed if are_elections(part.sides)]
     has_code = any(
-        part.are_runs or file_tolerance(part.sides) == TOLERANCE
+        (run_tolerance if part.are_runs else file_tolerance)(part.sides) == TOLERANCE
         for part in timed
         if part.series not in elections
     )

@@ -192,7 +192,7 @@ class FoldersReport(ToolsReport):
         )
         if compared.asked == (MINIMUM,):
             for path in self._paths():
-                yield from hidden_medians(self._pairs(path), "--metrics p50")
+                yield from hidden_medians(self._pairs(path))
 
 
 def _drawn_runs(label: str, compared: Compared, other: Measured) -> DrawnRuns:

@@ -7,9 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from raftfast._util.error_messages import listed
 from raftfast._util.wording import counted
 from raftfast.benchmarks.names import short_names
-from raftfast.benchmarks.run_times import SLOWER
-from raftfast.benchmarks.runs import MEDIAN, benchmark_change, run_metrics
-from raftfast.comparisons.elections import MINIMUM, Elections
+from raftfast.benchmarks.runs import has_slower_median
+from raftfast.comparisons.elections import Elections
 
 
 def run_count_note(sides: Iterable[Elections]) -> str:
@@ -20,21 +19,13 @@ def run_count_note(sides: Iterable[Elections]) -> str:
     return f"Each side has {runs}. A change counts only if it exceeds the run-to-run variation."
 
 
-def hidden_medians(benchmarks: Mapping[str, Sequence[Elections]], option: str) -> Iterator[str]:
-    """Name the benchmarks whose minimum hides a slowdown, which happens if rounds are random."""
-    names = [name for name, (old, new) in benchmarks.items() if _hides_slowdown(old, new)]
+def hidden_medians(benchmarks: Mapping[str, Sequence[Elections]]) -> Iterator[str]:
+    names = [name for name, (old, new) in benchmarks.items() if has_slower_median(old, new)]
     if names:
         yield (
             f"The median round is slower in {listed(short_names(names))}, but the fastest round is "
-            f"not. To judge medians, add {option}."
+            "not. To judge medians, add --metrics p50."
         )
-
-
-def _hides_slowdown(old: Elections, new: Elections) -> bool:
-    if not {MINIMUM, MEDIAN} <= set(run_metrics([old, new])):
-        return False
-    is_median_slower = benchmark_change(old, new, MEDIAN).verdict == SLOWER
-    return is_median_slower and benchmark_change(old, new, MINIMUM).verdict != SLOWER
 
 
 def failure_notes(benchmark: str, sides: Mapping[str, Elections]) -> Iterator[str]:

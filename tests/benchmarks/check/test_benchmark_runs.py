@@ -104,13 +104,13 @@ def test_flukes_in_a_long_series_decide_nothing():
     assert verdict([1] * 3 + [2] * 4, [2] * 3) == "undecided"
 
 
-@pytest.mark.follows("--threshold 'p50<=+15%'", "--metrics p50")
-def test_a_slower_median_is_named_although_the_minimum_passes():
+@pytest.mark.follows("--metrics p50")
+def test_a_slower_median_fails_although_the_minimum_passes():
     folder("old"), folder("new", shape=(1, 2, 2, 2, 2))
     code, text = said("check new --against old")
-    assert code == 0
-    assert "median round is slower in BenchmarkB" in text
-    assert said("check new --against old --threshold p50<=+15%")[0] == 3
+    assert code == 3
+    assert "Breached: p50 in BenchmarkB" in text
+    assert said("check new --against old --threshold min<=+15%")[0] == 0
     assert "add --metrics p50" in said("compare old new")[1]
     assert "is slower in 1" in said("compare old new --metrics p50")[1]
 

@@ -164,8 +164,8 @@ def test_the_timer_leaves_unequal_iterations_undecided(old, new, code, strict_co
 @pytest.mark.parametrize(
     ("iterations", "new_ns", "threshold", "code"),
     [
-        (1000, 1990, (), 0),
-        (1000, 2010, (), 3),
+        (1000, 1490, (), 0),
+        (1000, 1510, (), 3),
         (1000, 1300, "mean<=+20%", 3),
         (1000, 2500, "mean<=+200%", 0),
         (1, 1300, "mean<=+20%", 3),

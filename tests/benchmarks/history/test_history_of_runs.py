@@ -216,7 +216,7 @@ def headline(result):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize(("levels_ns", "word"), [((200, 360), "slower"), ((360, 200), "faster")])
+@pytest.mark.parametrize(("levels_ns", "word"), [((200, 290), "slower"), ((290, 200), "faster")])
 def test_a_lasting_step_in_single_values_leads_the_report(levels_ns, word):
     paths = [Path(f"v{number}.txt") for number in range(8)]
     for path, time_ns in zip(paths, np.repeat(levels_ns, 4) + 2 * [1, -2, 3, -1], strict=True):
@@ -287,3 +287,15 @@ def test_repeated_runs_confirm_a_step_of_a_single_version(tmp_path, levels_ms, s
             write_run(folder / f"{run}.txt", go({"BenchmarkA": times_ms}))
     (trend,) = history(*folders).trends
     assert ([step.version for step in trend.steps], trend.is_drift) == (steps, False)
+
+
+@pytest.mark.parametrize(("outlier", "steps"), [(1, []), (8, [10, 11])])
+def test_repeated_runs_do_not_confirm_the_noise_between_runners(tmp_path, outlier, steps):
+    levels_ms = np.tile([2.0, 2.5, 2.45, 2.05], 5)
+    levels_ms[10] *= outlier
+    folders = [tmp_path / f"v{version}" for version in range(levels_ms.size)]
+    for folder, level_ms in zip(folders, levels_ms, strict=True):
+        for run in range(3):
+            write_run(folder / f"{run}.txt", go({"BenchmarkA": [level_ms * (1 + 0.002 * run)] * 2}))
+    (trend,) = history(*folders).trends
+    assert [step.version for step in trend.steps] == steps

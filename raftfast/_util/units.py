@@ -20,17 +20,13 @@ DAY_MS = 1e3 * DAY_S
 YEAR_DAYS = 365.25
 MONTH_DAYS = YEAR_DAYS / 12
 
-# If a unit is the only Russian word in a file, code page 1251 cannot be told from 1252 or 1250. The
-# names after the Chinese ones are the Russian units as they appear in those two pages.
 _TIME_NAMES = {
     1e-6: "ns nsec nsecs nanos nanosecond nanoseconds nanosekunden",
     1e-3: "µs μs us usec usecs µsec micros microsecond microseconds mikrosekunden microsecondes "
-    "microsegundos мкс 微秒 "
-    "ìêñ ěęń",
+    "microsegundos мкс 微秒",
     1.0: "ms msec msecs millis millisecond milliseconds millisekunden millisecondes milisegundos "
-    "мс 毫秒 ìñ ěń",
-    1e3: "s sec secs second seconds sek sekunden secondes segundos secondi с сек 秒 "  # noqa: RUF001
-    "ñ ń ñåê ńĺę",
+    "мс 毫秒",
+    1e3: "s sec secs second seconds sek sekunden secondes segundos secondi с сек 秒",  # noqa: RUF001
     6e4: "min m mins minute minutes minuten",
     3.6e6: "h hour hours",
     DAY_MS: "d day days",

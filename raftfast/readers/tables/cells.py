@@ -88,6 +88,8 @@ _IN_OR_UNIT = re.compile(r"(?<![^\W_])(in|unit)(?![^\W_])", re.IGNORECASE)
 _IN_BRACKETS = re.compile(r"[(\[{](?:[^()\[\]]*[, ])?\s*([^\W\d_]+)\.?\s*[)\]}]")
 _AFTER_IN = re.compile(r"(?<![^\W_])(?:in|en|unit:?)[ _]([^\W\d_]+)(?![^\W_]|-|[ _](?:east|west))")
 _AT_END = re.compile(r"(?:^|(?<!\d)[\s_/,.-])([^\W\d_]+)[.:*]?$")
+_PLACE_OF_UNIT = re.compile(r"[(\[{][^()\[\]]*[)\]}]|(?<=[\s_/,])[^\s_/,]{1,4}$")
+"""Matches brackets, and a short last word, as in "failover, µs"."""
 _AT_END_OF_TITLE = re.compile(r"(?:^|_)([^\W\d_]+)$")
 _UNIT_AFTER_NUMBER = re.compile(r"(\b\d+|\b(?:per|every|each|a)) [^\W\d_]+\.?(?=\s*[)\]}])")
 """Matches a unit in a title that does not apply to the table, as in "(one ping per 10 s)"."""
@@ -249,7 +251,7 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
     message ends with `remedy`.
     """
     clauses = (clause for title in titles for clause in _CLAUSE_END.split(title[:_TITLE_MAX]))
-    about_values = filter(_may_describe_values, clauses)
+    about_values = list(filter(_may_describe_values, clauses))
     in_titles = [word for clause in about_values for word in unit_words(clause, is_title=True)]
     for words, source in ((unit_words(heading), HEADING), (in_titles, TITLE)):
         for word in words:
@@ -261,7 +263,18 @@ def named_unit(file: TextFile, heading: str, titles: Iterable[str], remedy: str)
             raise file.fail(f"according to {source}, the unit could be {alternatives}; {remedy}")
         if factors:
             return Unit(next(iter(factors)), source)
+        if not file.is_unicode:
+            _check_letters(file, [heading] if source == HEADING else about_values, source, remedy)
     return None
+
+
+def _check_letters(file: TextFile, texts: Iterable[str], source: str, remedy: str) -> None:
+    """Raise InputError if a unit may have been garbled, because it would be taken for ms."""
+    places = (match[0] for text in texts for match in _PLACE_OF_UNIT.finditer(text))
+    for place in places:
+        if not place.isascii():
+            problem = f"{show(place)} in {source} may be a unit in another encoding"
+            raise file.fail(f"{problem}; save the file as UTF-8, or {remedy}")
 
 
 def _may_describe_values(title: str) -> bool:

@@ -20,7 +20,7 @@ SERVERS = 5
 
 def server(
     env: simpy.Environment, me: int, inboxes: list[simpy.Store], elected: simpy.Event
-) -> Generator[simpy.Event, Any, None]:
+) -> Generator[simpy.Event, Any]:
     """The process of one server, which waits for a message or its timeout until it is elected."""
     term, votes, has_voted = 0, 0, False
     deadline = random.uniform(150, 300)

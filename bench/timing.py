@@ -72,7 +72,7 @@ class Version:
             pickle.dump((name, workload, run), self._process.stdin)
             self._process.stdin.flush()
             response = pickle.load(self._process.stdout)
-        except (EOFError, BrokenPipeError):
+        except EOFError, BrokenPipeError:
             response = f"the process ended with {self._process.wait()}"
             self.close()
         if isinstance(response, str):

@@ -27,7 +27,7 @@ def main() -> int:
             os._exit(128 + number)
         raise KeyboardInterrupt
 
-    def unraisable(error: "sys.UnraisableHookArgs") -> None:
+    def unraisable(error: sys.UnraisableHookArgs) -> None:
         if not isinstance(error.exc_value, KeyboardInterrupt):
             sys.__unraisablehook__(error)
             return

@@ -151,7 +151,7 @@ def call(
             if response.status == 200:
                 found: dict[str, Any] = json.loads(text)
                 return found
-        except (OSError, HTTPException, ValueError):
+        except OSError, HTTPException, ValueError:
             pass
         finally:
             link.close()

@@ -14,13 +14,6 @@ concurrency:
 
 jobs:
   check:
-    strategy:
-      fail-fast: false
-      matrix:
-        include: # The other steps do not depend on the version of Python, so they run once.
-          - { python: "3.11", steps: "" }
-          - { python: "3.14", steps: readme tests installs }
-          - { python: "3.15", steps: readme tests installs }
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -29,10 +22,10 @@ jobs:
           fetch-depth: 0 # the instruction gate may have to build the commit that saved its baseline
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: sudo apt-get update && sudo apt-get install -y valgrind
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run ${{ matrix.steps }}
+      - run: .ci/run
         env:
           RAFTFAST_REQUIRE_VALGRIND: "1"
 
@@ -48,7 +41,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: pip install -e '.[test]'
       - run: pytest bench --against HEAD^ # HEAD merges the pull request into its base
 
@@ -71,7 +64,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-latest, windows-latest]
-        python: ["3.11", "3.14", "3.15"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     env:
@@ -80,7 +72,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: pip install .
       - run: python .ci/test_commands.py
 
@@ -97,7 +89,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install -e ".[test]"
       - run: >
           pytest tests/runs/traces/test_golden.py tests/core/test_pinned_results.py

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install -e '.[test]'
       - run: pytest --slow
       - run: python -m tests.support.shortcuts election 100000 "$RAFTFAST_TEST_SEED"

@@ -82,7 +82,7 @@ def _code_hash(name: str, content: bytes) -> str:
         return _hash(content)
     try:
         tree = ast.parse(content)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return _hash(content)  # The build or the import reports the mistake, with its line.
 
     def is_docstring(statement: ast.stmt) -> bool:

@@ -77,7 +77,7 @@ def show(value: object, width: int = 60) -> str:
     """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:
         text = public_value(json.dumps(value, ensure_ascii=False, default=str))
-    except (TypeError, ValueError):  # Python does not print integers of over 4300 digits.
+    except TypeError, ValueError:  # Python does not print integers of over 4300 digits.
         text = (
             "of thousands of digits" if isinstance(value, int) else f"({type_description(value)})"
         )

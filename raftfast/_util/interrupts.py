@@ -9,19 +9,18 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import socket
 
-T = TypeVar("T")
 
 POLL_S = 0.1
 _PARENT_POLL_S = 0.3
 _GRACE_S = 1.0
 
 
-class Background(threading.Thread, Generic[T]):
+class Background[T](threading.Thread):
     """A thread that calls `work` and stores any exception in `error`."""
 
     def __init__(self, work: Callable[[], T]) -> None:
@@ -54,7 +53,7 @@ class Background(threading.Thread, Generic[T]):
         return self._value
 
 
-def run_interruptibly(work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
+def run_interruptibly[T](work: Callable[[], T], stop: Callable[[], None] | None = None) -> T:
     """Call `work` and return its result, but react to Ctrl-C within a tenth of a second.
 
     `work` runs in another thread, because Python handles signals only between bytecode
@@ -74,7 +73,7 @@ def run_interruptibly(work: Callable[[], T], stop: Callable[[], None] | None = N
     return thread.result()
 
 
-def run_in_threads(
+def run_in_threads[T](
     tasks: Sequence[Callable[[], T]],
     stop: Callable[[], None],
     poll: Callable[[], None] = lambda: None,
@@ -91,7 +90,6 @@ def run_in_threads(
             thread.start()
         for thread in threads:
             while not thread.has_ended and not any(other.error for other in threads):
-                # Avoid `join`: after Ctrl-C in it, Python 3.11 marks a live thread as ended.
                 thread.wait(POLL_S)
                 poll()
         poll()  # The last thread may have ended just after the previous call.

@@ -34,7 +34,7 @@ def physical_bytes() -> float:
     try:
         pages = os.sysconf("SC_PHYS_PAGES")
         page_bytes = os.sysconf("SC_PAGE_SIZE")
-    except (AttributeError, ValueError, OSError):  # Some systems lack these names.
+    except AttributeError, ValueError, OSError:  # Some systems lack these names.
         return math.inf
     return pages * page_bytes if pages > 0 else math.inf
 

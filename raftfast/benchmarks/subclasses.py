@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import fields
-from typing import Any, TypeVar
-
-_Subclass = TypeVar("_Subclass")
+from typing import Any
 
 
-def extended(instance: Any, subclass: type[_Subclass], **more: Any) -> _Subclass:
+def extended[Subclass](instance: Any, subclass: type[Subclass], **more: Any) -> Subclass:
     """Return a dataclass's values, and `more` values, as an instance of one of its subclasses."""
     values = {field.name: getattr(instance, field.name) for field in fields(instance)}
     return subclass(**values | more)

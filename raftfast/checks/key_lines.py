@@ -136,7 +136,7 @@ def _read(path: str) -> tuple[dict[str, Any], list[_Statement]]:
         text = read_text(path, "a TOML file", most_mib=_MIB_MAX, pipes=False)
         text = text.replace("\r\n", "\n").replace("\r", "\n")
         return tomllib.loads(text), list(_statements(text))
-    except (InputError, ValueError, RecursionError):
+    except InputError, ValueError, RecursionError:
         return {}, []
 
 

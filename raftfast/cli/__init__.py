@@ -136,7 +136,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         code = _write_error(usage.usage_error_line(error, words), error.exit_code)
     except click.exceptions.Exit as exit_request:
         code = exit_request.exit_code
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         code = _fail("interrupted", _INTERRUPTED)
     return code if isinstance(code, int) else 0
 

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from functools import cache
 from itertools import combinations, permutations, product
-from typing import Any, Literal, NamedTuple, TypeVar, get_args
+from typing import Any, Literal, NamedTuple, get_args
 
 import numpy as np
 from msgspec.structs import replace
@@ -34,7 +34,6 @@ from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.strategies.formulas import names_in
 from raftfast.statistics.columns import COLUMNS
 
-Item = TypeVar("Item", int, tuple[int, int])
 Outcome = Literal["converges", "flaps", "no working leader"]
 OUTCOMES: tuple[Outcome, ...] = get_args(Outcome)
 """From best to worst. A trial *converges* if its window has neither an outage nor a new leader. It
@@ -329,7 +328,7 @@ def _servers_differ(scenario: Scenario) -> bool:
     return any((reads_id, has_roles, timeouts.code, timeouts.server, network.matrix, network.link))
 
 
-def _subsets(items: Sequence[Item], size_max: int) -> Iterator[tuple[Item, ...]]:
+def _subsets[Item](items: Sequence[Item], size_max: int) -> Iterator[tuple[Item, ...]]:
     return (subset for size in range(size_max + 1) for subset in combinations(items, size))
 
 
@@ -372,7 +371,7 @@ def _sampled_faults(cluster: Cluster, rng: random.Random) -> list[Fault]:
     """Return random faults of all sizes, each of which spares a random quorum."""
     eligible = [i for i in cluster.voters if i not in cluster.witnesses]
 
-    def some(items: Sequence[Item]) -> tuple[Item, ...]:
+    def some[Item: (int, tuple[int, int])](items: Sequence[Item]) -> tuple[Item, ...]:
         return tuple(sorted(rng.sample(items, rng.randint(0, len(items)))))
 
     faults = []

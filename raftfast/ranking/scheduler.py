@@ -5,23 +5,21 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from typing import Any, TypeVar
+from typing import Any
 
 from raftfast._util import cores
-from raftfast._util.processes import Behaviour, Returned, Task, submitter
+from raftfast._util.processes import Behaviour, submitter
 from raftfast._util.type_aliases import Progress
 
-Found = TypeVar("Found")
 
-
-def run_together(
+def run_together[Task, Returned, Found](
     work: Callable[[Task], Returned],
     computations: Mapping[int, Generator[list[Task], list[Returned], Found]],
     tasks_at_most: Mapping[int, int],
     jobs: int | None,
     progress: Progress | None,
     behaviour: Behaviour | None = None,
-) -> Generator[tuple[int, Found], None, None]:
+) -> Generator[tuple[int, Found]]:
     """Yield the number and the result of each computation, once the result is known.
 
     A computation yields the tasks that it needs next, and receives what `work` returns for them.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
-from typing import Any, TypeVar
+from typing import Any
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
@@ -17,8 +17,6 @@ from .tables.markdown import has_markdown_table, markdown_tables
 from .tables.text_tables import TextTable, split_table
 from .tables.workbooks import is_workbook, sheets
 from .text_files import TextFile, load, locate
-
-_Result = TypeVar("_Result")
 
 _HEADER_MAX = 500
 _RAFTFAST_REPORTS = (
@@ -89,9 +87,9 @@ def _reject_report(file: TextFile, names: Iterable[str]) -> None:
         raise file.fail(f"is a summary that raftfast wrote, not a list of times; {remedy}")
 
 
-def read_each_table(
-    tables: Sequence[TextTable], read: Callable[[TextTable], _Result]
-) -> list[tuple[TextTable, _Result]]:
+def read_each_table[Result](
+    tables: Sequence[TextTable], read: Callable[[TextTable], Result]
+) -> list[tuple[TextTable, Result]]:
     """Apply `read` to each table, and return a (table, result) pair for each success.
 
     Hidden sheets are read only if no other table is given. If `read` fails for all tables, the

@@ -42,7 +42,7 @@ class _Samples:
         """Return the values at a row of ranks for each sample, or nan if there is no such rank."""
         entries = self._before[1:].searchsorted(self._starts[:-1, np.newaxis] + ranks)
         exists = (ranks > 0) & (ranks <= self.sizes[:, np.newaxis])
-        return self._values[np.where(exists, entries, -1)]
+        return np.asarray(self._values[np.where(exists, entries, -1)])
 
 
 def statistics(

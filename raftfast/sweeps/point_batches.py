@@ -14,11 +14,8 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from operator import itemgetter
-from typing import TypeVar
 
 from .specs.spec import Spec
-
-Returned = TypeVar("Returned")
 
 _LAST_START_S = 0.5
 """A batch starts no further point after this time. Unless a single point takes longer, a batch then
@@ -71,7 +68,7 @@ def _divided(points: Sequence[int], size: int) -> list[Sequence[int]]:
     return [points[start : start + size] for start in range(0, len(points), size)]
 
 
-def run_first_points(
+def run_first_points[Returned](
     work: Callable[[Spec, int], Returned], spec: Spec, batch: Sequence[int]
 ) -> list[Returned]:
     """Return `work(spec, point)` for as many points of a batch as time allows, and at least one."""

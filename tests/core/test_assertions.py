@@ -197,7 +197,7 @@ def test_the_assertions_hold_in_random_long_runs(both):
         scenario = Draft(f"assertions {seed}", "election").scenario
         try:
             compiled = Player(scenario, LONG_RUN_HEARTBEATS)
-        except (InputError, RunError):  # The cluster cannot start with a leader, or is too slow.
+        except InputError, RunError:  # The cluster cannot start with a leader, or is too slow.
             continue
         planned = random_episodes(random.Random(seed), compiled, scenario)
         expected, played = compiled.play(scenario.seed, 0, planned)

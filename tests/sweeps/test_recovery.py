@@ -85,7 +85,7 @@ def is_running(process: int) -> bool:
     """Whether a process is running; a zombie is not."""
     try:
         return Path(f"/proc/{process}/stat").read_text("utf-8").rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

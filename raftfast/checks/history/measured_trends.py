@@ -196,5 +196,6 @@ def _censoring_steps(
 
 def _is_drift(points: Sequence[HistoryPoint], steps: Sequence[int], free_steps: int) -> bool:
     versions, values = np.array([point[:2] for point in points], dtype=np.float64).T
-    positions = [i for i in np.unique(np.searchsorted(versions, steps)) if 0 < i < len(points)]
+    places = np.unique(np.searchsorted(versions, steps)).tolist()
+    positions = [i for i in places if 0 < i < len(points)]
     return fits_a_drift(values, implied_variances(points), positions, free_steps)

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from raftfast._util.arguments import is_command
 from raftfast._util.toml import inline
@@ -38,8 +38,6 @@ _STRATEGIES = "--strategy"
 _UNCHANGED = "its own"
 """A placeholder for the unchanged scenario in a list of strategies to compare."""
 
-AnySource = TypeVar("AnySource", bound=Source)
-
 
 class KeyLabel(str):
     """A label such as "nodes=3, loss=0.1". `values` has the text of each key, by its short name."""
@@ -54,7 +52,7 @@ class KeyLabel(str):
 
 
 @dataclass(frozen=True)
-class Variant(Generic[AnySource]):
+class Variant[AnySource: Source]:
     """A scenario to compare.
 
     Attributes:
@@ -76,7 +74,7 @@ def key_label_of(texts: Mapping[str, str]) -> KeyLabel:
     return KeyLabel.of({short_name(key): value_label(key, text) for key, text in texts.items()})
 
 
-def build_sides(
+def build_sides[AnySource: Source](
     items: Sequence[Any], common: AnySource, axes: Sequence[Axis], strategies: Sequence[Any] = ()
 ) -> list[Variant[AnySource]]:
     """Return the sides in order. `items` are bases and strategies, and `common` applies to all."""
@@ -101,7 +99,7 @@ def build_sides(
     return sides
 
 
-def variants(
+def variants[AnySource: Source](
     bases: Sequence[Any], common: AnySource, axes: Sequence[Axis]
 ) -> list[Variant[AnySource]]:
     """Return each base with each combination of the axes' values.
@@ -139,7 +137,7 @@ def _has_strategy(bases: Sequence[Any], common: Source) -> bool:
     return False
 
 
-def _base_source(base: Any, common: AnySource) -> AnySource:
+def _base_source[AnySource: Source](base: Any, common: AnySource) -> AnySource:
     if base is None:
         return common
     if not isinstance(base, str) or builtin.is_builtin(base):
@@ -170,7 +168,7 @@ def _base_name(base: Any) -> str:
     return "" if base is None else Scenario.of(base).name
 
 
-def _unvaried(base: Any, common: AnySource) -> Variant[AnySource]:
+def _unvaried[AnySource: Source](base: Any, common: AnySource) -> Variant[AnySource]:
     source = _base_source(base, common)
     scenario = source.build()
     if base is None:
@@ -208,7 +206,7 @@ def _check(bases: Sequence[Any], common: Source, axes: Sequence[Axis]) -> None:
         raise InputError(problem, key=axes[-1].source)
 
 
-def _variant(
+def _variant[AnySource: Source](
     base: AnySource,
     origin: Mapping[str, str],
     values: Mapping[str, Any],
@@ -237,7 +235,9 @@ def _variant(
     )
 
 
-def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> AnySource:
+def _with_value[AnySource: Source](
+    source: AnySource, key: str, value: Any, option: str | None
+) -> AnySource:
     if key not in _FIELDS:
         return replace(source, overrides=(*source.overrides, f"{key}={inline(value)}"))
     if value == _UNCHANGED:
@@ -250,7 +250,7 @@ def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> 
     return replace(source, **changes)
 
 
-def _with_strategy(source: AnySource, strategy: Any) -> AnySource:
+def _with_strategy[AnySource: Source](source: AnySource, strategy: Any) -> AnySource:
     """Set a strategy. A formula among the keys applies only to sides without other timeouts."""
     from raftfast.scenarios.strategies.strategy_code import load_strategy
 

@@ -126,8 +126,10 @@ def draw_curve(
     low, high = axes.get_xlim()
     if sample.seen < sample.size:
         high = min(high, sample.limit)
-    spaced = np.geomspace if axes.get_xscale() == "log" else np.linspace
-    times = spaced(low, high, _POSITIONS)
+    if axes.get_xscale() == "log":
+        times = np.geomspace(low, high, _POSITIONS)
+    else:
+        times = np.linspace(low, high, _POSITIONS)
     if has_given_axes():
         # A further plot may widen the axis, so the curve continues to the longest time.
         longest = sample.ascending[: sample.seen].max(initial=high)

@@ -102,7 +102,7 @@ def read_go_events(file: TextFile) -> Output | None:
 def _printed(event: str) -> str:
     try:
         return str(json.loads(event).get("Output", ""))
-    except (ValueError, RecursionError):  # The file may be cut off.
+    except ValueError, RecursionError:  # The file may be cut off.
         return ""
 
 

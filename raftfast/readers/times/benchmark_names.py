@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from raftfast.readers.method import Method
 
@@ -18,10 +18,9 @@ class Measured(Protocol):
     def method(self) -> Method: ...
 
 
-_Times = TypeVar("_Times", bound=Measured)
-
-
-def disambiguate_names(files: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]]:
+def disambiguate_names[Times: Measured](
+    files: Sequence[Mapping[str, Times]],
+) -> list[dict[str, Times]]:
     """Rename the benchmarks in one side's files, so that distinct benchmarks are never pooled."""
     meanings: dict[str, set[str]] = defaultdict(set)
     for benchmarks in files:
@@ -32,7 +31,7 @@ def disambiguate_names(files: Sequence[Mapping[str, _Times]]) -> list[dict[str, 
     return _apply_full_names(files, set(meanings).union(*ambiguous))
 
 
-def match_names(sides: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]]:
+def match_names[Times: Measured](sides: Sequence[Mapping[str, Times]]) -> list[dict[str, Times]]:
     """Give a benchmark its full name on all sides if any side needs that name.
 
     Otherwise the short names are matched, because two versions of a package or of a program often
@@ -41,10 +40,10 @@ def match_names(sides: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]
     return _apply_full_names(sides, {name for side in sides for name in side if name})
 
 
-def _apply_full_names(
-    groups: Sequence[Mapping[str, _Times]], needed: Collection[str]
-) -> list[dict[str, _Times]]:
-    def renamed(name: str, times: _Times) -> str:
+def _apply_full_names[Times: Measured](
+    groups: Sequence[Mapping[str, Times]], needed: Collection[str]
+) -> list[dict[str, Times]]:
+    def renamed(name: str, times: Times) -> str:
         full_name = times.method.full_name
         return full_name if full_name and full_name in needed else name
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Protocol, Self, TypeVar
+from typing import Protocol, Self
 
 from msgspec.structs import replace
 
@@ -17,10 +17,9 @@ class _Replaceable(Measured, Protocol):
     def _replace(self, *, method: Method) -> Self: ...
 
 
-_Times = TypeVar("_Times", bound=_Replaceable)
-
-
-def with_latest_paths(sides: Sequence[Mapping[str, _Times]]) -> list[dict[str, _Times]]:
+def with_latest_paths[Times: _Replaceable](
+    sides: Sequence[Mapping[str, Times]],
+) -> list[dict[str, Times]]:
     """Give a test the path that it has on later sides, if the match is unambiguous."""
     later_names: set[str] = set()
     nearest: dict[str, list[str]] = {}

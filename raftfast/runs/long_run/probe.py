@@ -151,7 +151,7 @@ class Probe:
     def _repeats(self) -> bool:
         first = self._observe(SHORTEST_HEARTBEATS)
         second = self._observe(SHORTEST_HEARTBEATS)
-        return first is not None and second is not None and (first[0] == second[0]).all()
+        return first is not None and second is not None and np.array_equal(first[0], second[0])
 
     @cached_property
     def _has_steady_elections(self) -> bool:

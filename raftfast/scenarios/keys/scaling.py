@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from msgspec.structs import replace
 
 from raftfast._util.units import MS_MAX
 from raftfast.scenarios.schema import Protocol, Server, Timeouts
 from raftfast.scenarios.values.value_types import NANOSECOND_MS
 
-_Table = TypeVar("_Table", Timeouts, Server, Protocol)
 _RANGES = ("election_ms", "candidate_ms")
 _DELAYS = ("rank_ms", "escape_ms", "fast_forward_ms", "backoff_ms", "backoff_max_ms")
 
@@ -31,9 +28,9 @@ def scaled(timeouts: Timeouts, protocol: Protocol) -> tuple[Timeouts, Protocol]:
     return replace(timeouts, server=servers), protocol
 
 
-def _scaled_table(
-    table: _Table, names: tuple[str, ...], factor: float, minimum_ms: float = NANOSECOND_MS
-) -> _Table:
+def _scaled_table[Table: (Timeouts, Server, Protocol)](
+    table: Table, names: tuple[str, ...], factor: float, minimum_ms: float = NANOSECOND_MS
+) -> Table:
     fields = {name: _scaled_value(getattr(table, name), factor, minimum_ms) for name in names}
     return replace(table, **fields)
 

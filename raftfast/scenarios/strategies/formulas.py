@@ -74,7 +74,7 @@ def parse(text: str) -> ast.expr:
         column = indent + error.offset - 1 if error.offset else len(line.rstrip())
         first_clause = error.msg.partition(". ")[0].partition(";")[0]
         raise _error(column, first_clause) from None
-    except (RecursionError, MemoryError):
+    except RecursionError, MemoryError:
         raise InputError("is nested too deeply") from None
     parts = [node for node in ast.walk(tree) if isinstance(node, ast.expr)]
     if len(parts) > PARTS_MAX:

@@ -100,7 +100,7 @@ def _invalid_roles(code: CodeType) -> list[tuple[int, str]]:
         lines, first_line = inspect.getsourcelines(code)
         # A method is indented, so it needs a block around it.
         tree = ast.parse("if True:\n" + "".join(f" {line}" for line in lines))
-    except (OSError, SyntaxError):
+    except OSError, SyntaxError:
         return []
     servers = {"me", *code.co_varnames[1:2]} if code.co_name in METHODS else {"me"}
     literals = []

@@ -45,7 +45,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     contenders: Annotated[int, Meta(ge=0, le=100)] | None = None
 
     @property
-    def in_force(self) -> "Lease":
+    def in_force(self) -> Lease:
         """The system's lease parameters with any overrides applied. `lease` must not be "none"."""
         values: dict[str, Any] = structs.asdict(self)
         defaults = LEASES[values.pop("lease")]

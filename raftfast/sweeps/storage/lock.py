@@ -51,7 +51,7 @@ class Lock:
             # The previous owner may have deleted the file after we opened it.
             if os.path.samestat(os.fstat(file), os.stat(self._path)):
                 return file
-        except (BlockingIOError, FileNotFoundError):
+        except BlockingIOError, FileNotFoundError:
             pass
         except OSError as error:
             os.close(file)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 from raftfast._util.wording import counted
 from raftfast.comparisons.result import Compared
@@ -12,8 +12,6 @@ from raftfast.output.reports.document import Document, Figure, Item, Medium, Rep
 from raftfast.runs.problems import Assessment
 from raftfast.scenarios.systems.problems import Severity
 from .report import ComparisonReport
-
-_Line = TypeVar("_Line")
 
 
 def report_on_scenarios(compared: Compared) -> Report:
@@ -115,6 +113,6 @@ class ConditionsReport(Report):
         )
 
 
-def _common(lines_of_each: Sequence[Sequence[_Line]]) -> list[_Line]:
+def _common[Line](lines_of_each: Sequence[Sequence[Line]]) -> list[Line]:
     first, *others = lines_of_each
     return [line for line in first if all(line in other for other in others)]

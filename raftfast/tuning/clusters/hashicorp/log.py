@@ -357,7 +357,7 @@ def _contact(line: bytes) -> tuple[str, float]:
         time = fields["time"]
         silent_ms = (compound_ms(time) or 0.0) if isinstance(time, str) else time / _NS_PER_MS
         return str(fields["server-id"]), silent_ms if 0 < silent_ms < math.inf else 0.0
-    except (ValueError, LookupError, TypeError, OverflowError, RecursionError):
+    except ValueError, LookupError, TypeError, OverflowError, RecursionError:
         return "", 0.0
 
 

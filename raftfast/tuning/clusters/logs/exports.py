@@ -75,7 +75,7 @@ def _is_json(line: bytes) -> bool:
     """Return whether a line is a complete JSON value, or a truncated one with several fields."""
     try:
         json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return line.count(b'":') > 1
     return True
 

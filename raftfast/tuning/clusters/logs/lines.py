@@ -103,7 +103,7 @@ def _decode_json(text: bytes) -> list[Any]:
             values.append(value)
             while at < len(rest) and rest[at] in " \t\r,;\"'":
                 at += 1
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []
     return [value for value in values if isinstance(value, dict | list)]
 

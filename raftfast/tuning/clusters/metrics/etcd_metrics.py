@@ -301,7 +301,7 @@ def parse_response(text: bytes, notes: list[str]) -> list[MetricSeries]:
             notes += [note for note in dict.fromkeys(warnings) if note not in notes][:_WARNINGS_MAX]
             return [_series(result) for result in response["data"]["result"]]
         reason = str(response["error"])
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         reason = ""
     raise ValueError(reason)
 

@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from statistics import median_high
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from .etcd_metrics import IS_LEADER, LATE, LEADERS, SCRAPE_DURATION, STARTED, Page, TimedValue
 
@@ -18,8 +18,6 @@ apart."""
 _CURRENT_S = 3600
 """A page that is at least this many seconds older than the newest page no longer proves that its
 member is still in the cluster."""
-
-_Key = TypeVar("_Key")
 
 
 class Step(NamedTuple):
@@ -91,7 +89,9 @@ class MemberSeries:
         """Return whether the member's metrics ended well before the Unix time `now_s`."""
         return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAP_INTERVALS * self.step_s
 
-    def _histogram(self, parts: Sequence[dict[_Key, list[TimedValue]]]) -> dict[_Key, list[Step]]:
+    def _histogram[Key](
+        self, parts: Sequence[dict[Key, list[TimedValue]]]
+    ) -> dict[Key, list[Step]]:
         keys = dict.fromkeys(key for part in parts for key in part)
         return {key: self._steps([part.get(key, []) for part in parts]) for key in keys}
 

@@ -25,7 +25,7 @@ from bench.calls import ROUNDS, command, program, time_of_model, trials
 from bench.gate import Gate
 from bench.processes import BENCH
 from bench.suite import ETCD, MIXED_SWEEP, full_sizes
-from bench.workloads import MEASURED, Workload
+from bench.workloads import MEASURED, REALISTIC_DAY, Workload
 from raftfast import engine
 from raftfast._util.wording import amount
 from raftfast.scenarios import preset
@@ -43,10 +43,12 @@ VECTOR_PATH = "cold start of 5 servers, vector path"
 FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
 MEASURED_FAILOVER = f"leader crash, {MEASURED}"
 
+VECTOR_NAMES = {"avx512": "AVX-512", "avx2": "AVX2", "neon": "NEON", "portable": "scalar"}
+
 SUBJECTS = {
     "overview": r"first election|the same (in C|with SimPy)$|the same, (whole|state|interpreted)"
     r"|leader crash, (etcd-3.5|consul)$|etcd under partition-heal|year .* etcd-3.5|.* 2,000 points"
-    f"|{MEASURED_FAILOVER}",
+    f"|{MEASURED_FAILOVER}|{REALISTIC_DAY}",
     "vector paths": VECTOR_PATH,
     "strategies": "strategy|split votes",
     "large clusters": "leader crash.* servers",
@@ -143,6 +145,7 @@ def headline(seconds: Mapping[str, float]) -> str:
         "etcd, leader crash": seconds["leader crash, etcd-3.5"],
         "The same, with a measured disk and network": seconds[MEASURED_FAILOVER],
         "etcd, partition and recovery": seconds["etcd under partition-heal"],
+        "etcd, a day with loss, a latency tail and slow writes": seconds[REALISTIC_DAY],
     }
     lines = [f"| five servers, one core of {_processor()} | trials a second |", "|---|--:|"]
     lines += [f"| {name} | {amount(1 / trial_s)} |" for name, trial_s in trials_s.items()]
@@ -159,7 +162,8 @@ def headline(seconds: Mapping[str, float]) -> str:
 def beside_others(seconds: Mapping[str, float]) -> str:
     first = next(iter(seconds.values()))
     return (
-        "With vector instructions, raftfast simulates a cluster's first election "
+        f"With {VECTOR_NAMES[engine.vector_path()]} instructions, "
+        "raftfast simulates a cluster's first election "
         f"{rounded(seconds[IN_C] / first)} times as fast as a scalar C program, "
         f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy.\n"
     )

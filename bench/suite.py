@@ -11,9 +11,11 @@ from bench import calls
 from bench.calls import command, program, trials
 from bench.processes import PYTHON
 from bench.workloads import (
+    DAY,
     HOURS,
     LATER_TERMS,
     REALISTIC,
+    REALISTIC_DAY,
     SITE_LOSS,
     TEN_MINUTES,
     WORKLOADS,
@@ -165,6 +167,7 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
         **_SLOW_KEYS,
         **{f"ten minutes, {name}": trials(4000, x) for name, x in TEN_MINUTES.items()},
         **{name: trials(200, x) for name, x in HOURS.items()},
+        REALISTIC_DAY: trials(20, DAY),
         **{
             f"year with a stall a day, {name}": trials(50, {"preset": name, **YEAR})
             for name in ("etcd-3.5", "tikv", "consul")

@@ -665,7 +665,7 @@ def _with_timed_writes(rng: random.Random, tables: dict) -> dict:
 
 
 def cluster_with_timed_writes(rng: random.Random) -> dict:
-    """The tables of any running cluster whose slow writes need timed_broadcasts.py."""
+    """The tables of any running cluster whose slow writes block everything, or meet losses."""
     return _with_timed_writes(rng, cluster_with_slow_writes(rng))
 
 

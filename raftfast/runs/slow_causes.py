@@ -27,6 +27,7 @@ _FREE_RUNNING = Suspect(
     "timeouts.timer", "free-running", "timeouts.timer, with a new timeout at each expiry,"
 )
 _LONG_TAIL = Suspect("network.latency_ms", "tail", "network.latency_ms, with its long tail,")
+_OVERHEAD_TAIL = Suspect("network.overhead_ms", "tail", "network.overhead_ms, with its long tail,")
 _JITTER = Suspect("timeouts.timer", "jitter", "timeouts.timer, with its jitter windows,")
 _RANDOM_POLLS = Suspect(
     "timeouts.poll_ms", "random", "timeouts.poll_ms, with a random time for each poll,"
@@ -140,6 +141,9 @@ def _suspects(scenario: Scenario) -> Iterator[tuple[Suspect, Mapping[str, Any]]]
     latency = scenario.network.latency_ms
     if latency is not None and latency.kind not in ("constant", "uniform"):
         yield _LONG_TAIL, {"network.latency_ms": median_ms(latency)}
+    overhead = scenario.network.overhead_ms
+    if overhead is not None and overhead.kind not in ("constant", "uniform"):
+        yield _OVERHEAD_TAIL, {"network.overhead_ms": median_ms(overhead)}
     tables = scenario.to_dict()
     links = tables["network"].get("link", [])
     if any(link.get("loss") for link in links):

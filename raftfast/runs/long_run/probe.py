@@ -46,6 +46,8 @@ def without_noise(scenario: Scenario) -> Scenario:
     keys |= dict.fromkeys([*_NOISE, "scenario.writes_per_s"], 0)
     if scenario.network.latency_ms is not None:
         keys["network.latency_ms"] = median_ms(scenario.network.latency_ms)
+    if scenario.network.overhead_ms is not None:
+        keys["network.overhead_ms"] = median_ms(scenario.network.overhead_ms)
     never = {"do": "pause", "who": "leader", "at_ms": 2 * DURATION_MS, "for_ms": 1}
     return steady(scenario, [never], DURATION_MS).replace(**keys)
 

@@ -71,7 +71,7 @@ def _round_trips_ms(scenario: Simulated) -> dict[int, float]:
     needed = min(cluster.votes_needed, len(voters)) - 1
     if needed < 1:
         return {}
-    overhead_ms = 2 * (scenario.network.overhead_ms or 0.0)
+    overhead_ms = 2 * scenario.network.constant_overhead_ms
     if not scenario.network.link and scenario.network.latency_ms is not None:
         return dict.fromkeys(leaders, 2 * median_ms(scenario.network.latency_ms) + overhead_ms)
     one_way_ms = one_way_medians_ms(scenario, median_ms)
@@ -135,12 +135,12 @@ def step_down_warning(scenario: Simulated) -> str | None:
 def one_way_medians_ms(
     scenario: Simulated, median: Callable[[Distribution], float]
 ) -> list[list[float]]:
-    """Return the median latency from each server to each other, without `network.overhead_ms`."""
+    """Return the median latency from each server to each other, without a constant overhead."""
     network = scenario.network
     nodes = scenario.cluster.nodes
     shared_ms = median(network.latency_ms) if network.latency_ms else 0.0
     matrix = [list(row) for row in network.matrix or [[shared_ms] * nodes] * nodes]
-    for link in network.link:
+    for link in network.links_with_matrix():
         if link.latency_ms is not None:
             link_ms = median(link.latency_ms)
             for sender, receiver in link.pairs():

@@ -56,6 +56,14 @@ BY_CONDITION = {
     "all servers start": ("redpanda", {"kind": "cold-start"}, {}),
     "links are cut": ("nats", event("isolate"), event("pause")),
     "servers stall or are cut off": ("ratis", event("pause"), event("crash")),
+    "a disk stalls": (
+        "tikv",
+        {
+            "scenario.event": [{"do": "disk-stall", "who": 0, "at_ms": 1, "for_ms": 50}],
+            "writes_per_s": 1,
+        },
+        {"writes_per_s": 1},
+    ),
     "many messages are lost": ("nomad", {"loss": 0.11}, {"loss": 0.1}),
     "leadership is transferred": ("kafka", event("transfer"), {}),
     "servers have priorities": ("mongodb", PRIORITIES, {}),

@@ -185,8 +185,8 @@ def test_settings_give_the_expected_timeouts(name, overrides, election_ms, heart
 def test_a_baseline_with_a_corrected_setting_is_recognised():
     scenario = Scenario.preset("cockroachdb", [f"{TICKS}=17"])
     ranges = [identity(x)["timeouts.election_ms"] for x in scenario.with_earlier_presets()]
-    # These are the versions before 0.17.0, before 0.6.0, and before 0.3.0.
-    assert ranges[:3] == [[8500, 10_500], [8500, 10_500], [8500, 17_000]]
+    # These are the versions before 0.21.0, before 0.17.0, before 0.6.0, and before 0.3.0.
+    assert ranges[:4] == [[8500, 10_500]] * 3 + [[8500, 17_000]]
 
 
 def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():

@@ -164,7 +164,8 @@ def _value(merged: Given, name: str, key: str, number: float, before: object) ->
     if len(added) != len(factors):
         plus = Origin(f"{PREFIX}{name}.plus", merged.layer(SETTINGS).source)
         raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
-    bounds = [rounded(number * part + ms) for part, ms in zip(factors, added, strict=True)]
+    times_ms = [max(number * factor, setting.floors.get(key, 0.0)) for factor in factors]
+    bounds = [rounded(time_ms + ms) for time_ms, ms in zip(times_ms, added, strict=True)]
     if setting.part and key in RANGES:
         *shifts, part = bounds
         low = rounded(check_value(key, before)[0] + sum(shifts))

@@ -30,7 +30,7 @@ def scenario(overrides):
         (EVENT % "pause,who=0", [STALL]),
         (
             EVENT % "disk-stall,who=0,for_ms=1" + " scenario.writes_per_s=1",
-            [STALL, "nobody writes"],
+            [STALL, "a disk stalls", "nobody writes"],
         ),
         ("scenario.kind=leader-crash", [START, "the leader crashes"]),
         (
@@ -99,3 +99,13 @@ def test_no_note_advises_the_preset_that_is_in_use():
     for name in preset.names():
         notes = " ".join(preset.describe(name).caveats.values())
         assert name not in re.findall(r"use the preset (\S*\w)", notes)
+
+
+@pytest.mark.parametrize(
+    ("name", "version"), [("tikv", "8.5.5"), ("k3s", "1.31.14"), ("rke2", "1.31.14")]
+)
+def test_an_upgrade_names_the_first_version_that_hands_over(name, version):
+    note = Scenario.of(name, under="rolling-upgrade").note
+    assert version in note
+    assert "hands_over=false" in note
+    assert not Scenario.of(name, hands_over=False, under="rolling-upgrade").note

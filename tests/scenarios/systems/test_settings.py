@@ -378,3 +378,12 @@ def test_a_note_names_the_second_setting_that_changes(name, setting, second):
 def test_no_note_names_a_second_setting_that_the_user_overrides(override):
     scenario = Scenario.preset("ratis").overridden(["raft.server.rpc.timeout.min=250"])
     assert scenario.overridden([override]).caveats == []
+
+
+@pytest.mark.parametrize(
+    ("timeout_ms", "retry_ms"), [(15_000, 60_000), (5000, 20_000), (500, 4000)]
+)
+def test_redis_repeats_an_election_after_four_node_timeouts_and_at_least_4_s(timeout_ms, retry_ms):
+    timeouts = Scenario.preset("redis-cluster", [f"cluster-node-timeout={timeout_ms}"]).timeouts
+    assert timeouts.election_ms == (timeout_ms + 500, timeout_ms + 1000)
+    assert timeouts.candidate_ms == (retry_ms + 500, retry_ms + 1000)

@@ -59,7 +59,7 @@ from raftfast.errors import InputError, Notice
 from raftfast.runs.api import run
 from raftfast.runs.capacity import check_memory
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
-from raftfast.runs.long_run.own_faults import default_stalls, require_own_stalls
+from raftfast.runs.long_run.own_faults import choose_faults, require_own_stalls
 from raftfast.runs.long_run.stalls import check_crashes, stall_events
 from raftfast.runs.problem_rules import Subject
 from raftfast.runs.problems import warn_after_trials
@@ -189,7 +189,8 @@ def compare(
         stalls: The number of leader stalls per day and their lengths in ms, such as
             (1, (200, 2000)) or (1, {"lognormal": [400, 0.8]}), or "own" to use each scenario's own
             stalls. (0, 0) means no stalls. The result includes `prices` if `stalls` is given, and
-            by default if the sides time a failover and have repeated stalls, slow writes or memory.
+            by default if the sides time a failover and have repeated stalls, slow writes, memory,
+            or loss or latency spikes that may depose the leader.
         progress: A function that is called periodically with the number of finished trials and the
             total number of trials. While the cause of a poor fit is being sought, it counts search
             steps instead.
@@ -444,17 +445,13 @@ def _with_clusters(compared: Compared, request: _Request, progress: Progress) ->
         for side in compared.sides
         if side.result
     }
-    crashes_per_month = request.crashes_per_month
-    has_crashes = crashes_per_month is not None
-    is_default = request.stalls is None and not has_crashes
-    stalls = request.stalls or default_stalls(scenarios.values(), has_given_crashes=has_crashes)
-    if stalls is None:
+    faults = choose_faults(scenarios.values(), request.stalls, request.crashes_per_month)
+    if faults is None:
         return compared
     # Most comparisons do not need this import.
-    from raftfast.comparisons.running_clusters import cluster_request, with_running_clusters
+    from raftfast.comparisons.running_clusters import with_running_clusters
 
-    clusters = cluster_request(stalls, crashes_per_month, compared.trials, is_default=is_default)
-    return with_running_clusters(compared, scenarios, clusters, request.jobs, progress)
+    return with_running_clusters(compared, scenarios, faults, request.jobs, progress)
 
 
 def _run_looks(runs: _Runs, sizes: Sequence[int], criteria: _Criteria, main_time: str) -> Compared:

@@ -82,6 +82,7 @@ def joined_conditions(by_condition: Mapping[str, Compared]) -> Compared:
         tests=sum(part.tests for part in parts),
         look=max(part.look for part in parts),
         prices=tuple(chain(*(part.prices for part in parts))),
+        _trials_lead=not any(part._running_leads for part in parts),
         stalls=priced.stalls,
         crashes_per_month=priced.crashes_per_month,
         labels=dict(chain(*((part.labels or {}).items() for part in parts))),

@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import replace
-from typing import Literal
 
 from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
-from raftfast.runs.long_run.cluster import ClusterRequest, RunningCluster
-from raftfast.runs.long_run.own_faults import common_crashes, has_stalls
-from raftfast.runs.long_run.precision import EXACT
-from raftfast.runs.long_run.stalls import Stalls
-from raftfast.scenarios.diagnostics.running_cluster import may_escape_loss
+from raftfast.runs.long_run.cluster import RunningCluster
+from raftfast.runs.long_run.own_faults import Faults, common_crashes, has_stalls
+from raftfast.runs.long_run.precision import EXACT, ROUGH
 from raftfast.scenarios.scenario import Scenario
 from .prices import measure_clusters, to_prices
 from .result import Compared, ComparisonInterrupted
@@ -26,27 +23,21 @@ _FEW_TRIALS = 2000
 _SIZE_FACTOR_MAX = 25
 
 
-def cluster_request(
-    stalls: Stalls | Literal["own"],
-    crashes_per_month: float | None,
-    trials: int,
-    *,
-    is_default: bool,
-) -> ClusterRequest:
-    """Return the request for all sides. A default sample grows with the number of trials."""
-    if not is_default:
-        return ClusterRequest(stalls, crashes_per_month)
+def _sample_size(faults: Faults, trials: int) -> int:
+    """Return the number of crashes of each side. A default sample grows with the trials."""
+    if not faults.is_default:
+        return EXACT
     crash_per_trial = min(trials, _FEW_TRIALS) / EXACT
     size_factor = min(max(crash_per_trial, trials / _USUAL_TRIALS), _SIZE_FACTOR_MAX)
-    if stalls == "own":
+    if faults.stalls == "own":
         size_factor = max(size_factor, 1.0)  # Rare stalls need a whole sample.
-    return ClusterRequest(stalls, crashes_per_month, is_default, size_factor)
+    return max(round(size_factor * EXACT), ROUGH)
 
 
 def with_running_clusters(
     compared: Compared,
     scenarios: Mapping[str, Scenario],
-    request: ClusterRequest,
+    faults: Faults,
     jobs: int | None,
     progress: Progress | None,
 ) -> Compared:
@@ -56,44 +47,46 @@ def with_running_clusters(
     else:
         progress = None  # A plain function counts only trials.
     finished: dict[str, RunningCluster] = {}
-    measured = measure_clusters(scenarios, request, jobs, progress)
+    measured = measure_clusters(
+        scenarios, faults, _sample_size(faults, compared.trials), jobs, progress
+    )
     try:
         with closing(measured):
             for name, cluster in measured:
                 finished[name] = cluster
     except KeyboardInterrupt:
         if finished:
-            compared = _with_prices(compared, scenarios, request, finished)
+            compared = _with_prices(compared, scenarios, faults, finished)
         raise ComparisonInterrupted(compared) from None
-    return _with_prices(compared, scenarios, request, finished)
+    return _with_prices(compared, scenarios, faults, finished)
 
 
 def _with_prices(
     compared: Compared,
     scenarios: Mapping[str, Scenario],
-    request: ClusterRequest,
+    faults: Faults,
     finished: Mapping[str, RunningCluster],
 ) -> Compared:
     # The workers finish in any order, so restore the order of the sides.
     clusters = {name: finished[name] for name in scenarios if name in finished}
     reasons = {name: cluster.problem for name, cluster in clusters.items() if cluster.problem}
     reasons |= {name: _NOT_FINISHED for name in scenarios if name not in finished}
-    # If some leaders lose more messages than others, the needless elections may end once another
-    # server leads. The measured rate of such a side is therefore only an upper bound.
-    upper_bounds = [name for name in clusters if may_escape_loss(scenarios[name])]
     stalling = [name for name in scenarios if has_stalls(scenarios[name])]
     without_stalls = []
-    if request.stalls == "own" and 0 < len(stalling) < len(scenarios):
+    upper_bounds = []
+    if faults.stalls == "own" and 0 < len(stalling) < len(scenarios):
         without_stalls = [name for name in scenarios if name not in stalling]
-        upper_bounds += stalling  # A side without stalls would beat them unfairly.
-    crashes_per_month = request.crashes_per_month
+        upper_bounds = stalling  # A side without stalls would beat them unfairly.
+    crashes_per_month = faults.crashes_per_month
     if crashes_per_month is None:
         crashes_per_month = common_crashes(scenarios.values())
     return replace(
         compared,
         prices=to_prices(clusters, upper_bounds),
-        stalls=request.stalls,
+        stalls=faults.stalls,
         crashes_per_month=crashes_per_month,
+        _trials_lead=not faults.leads,
+        _open_runs={name: run for name in clusters if (run := clusters[name].evidence.open_run)},
         _not_measured=reasons,
         _without_stalls=tuple(without_stalls),
     )

@@ -13,8 +13,9 @@ from raftfast._util.limits import ns
 from raftfast._util.wording import counted, time
 from raftfast.errors import RaftfastError
 from raftfast.scenarios.scenario import Scenario
-from .cluster import ClusterRequest, measure_cluster
-from .spikes import FIRST_HEARTBEATS, GROWTH, SteadyTrials
+from .cluster import measure_cluster
+from .confirming_run import FIRST_HEARTBEATS, GROWTH, SteadyTrials
+from .own_faults import Faults
 from .stalls import has_slow_writes
 
 _CHANGE_MAX = 0.1
@@ -68,11 +69,11 @@ def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
     stalls_disks = any(event.do == "disk-stall" for event in cluster.scenario.event)
     if stalls_disks or has_slow_writes(cluster):
         return True
-    request = ClusterRequest("own", crashes_per_month)
+    faults = Faults("own", crashes_per_month)
     try:
-        kept = measure_cluster(cluster, request).expectation
+        kept = measure_cluster(cluster, faults).expectation
         idle = cluster.replace(writes_per_s=0)
-        dropped = measure_cluster(idle, request).expectation
+        dropped = measure_cluster(idle, faults).expectation
     except RaftfastError:  # The effect of the writes is unknown.
         return True
     if kept is None or dropped is None:  # The cluster cannot be measured.
@@ -103,11 +104,11 @@ def _shortened(scenario: Scenario, advised: Scenario) -> SavedScenario:
 
 
 def _events_per_ms(scenario: Scenario) -> float:
-    trials = SteadyTrials(scenario)
     duration_ms = FIRST_HEARTBEATS * scenario.timeouts.heartbeat_ms
     while True:
-        _, events = trials.run(0, ns(duration_ms))
-        events *= trials.event_weight
+        trials = SteadyTrials(scenario)
+        trials.run(0, ns(duration_ms))
+        events = trials.work * trials.event_weight
         if events >= _PILOT_EVENTS or duration_ms >= scenario.stop.horizon_ms:
             return events / duration_ms
         duration_ms = min(GROWTH * duration_ms, scenario.stop.horizon_ms)

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from raftfast.errors import InputError
 from raftfast.output.reports.causes import cause_sentence, disk_assumption
-from raftfast.runs.long_run.causes import STALLS, Causes, find_causes
-from raftfast.runs.long_run.stability import assumed_stalls
-from raftfast.runs.long_run.stalls import scenario_stall_rates
+from raftfast.runs.long_run.causes import Causes, find_causes
+from raftfast.runs.long_run.stalls import assumed_stalls, scenario_stall_rates
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import is_unbounded
 from raftfast.scenarios.variations.shared_faults import without_fault
@@ -24,7 +23,7 @@ class SweepCauses:
         recommendation = names.recommendation
         for row in rows:
             self._causes = _row_causes(recommendation, row)
-            if self._causes.main != (STALLS,):
+            if self._causes.clause():
                 break
         self._where = f" with {names.configuration(row)}" if recommendation.has_choice else ""
         self._disks = []
@@ -33,7 +32,9 @@ class SweepCauses:
             faster = _assumed_disks(recommendation, rows[0])
             self._disks = [cluster for cluster in faster if is_unbounded(cluster.node.persist_ms)]
             self._disks += _assumed_disks(recommendation, rows[-1])
-        self._is_risk = bool(self._disks) or not recommendation.has_choice
+        # The verdict already says why a faster configuration with the usual cause is rejected.
+        is_unexplained = recommendation.winner is None or self._causes.is_quorum_check
+        self._is_risk = bool(self._disks) or not recommendation.has_choice or is_unexplained
 
     def as_risk(self) -> list[str]:
         """Return the sentence if it belongs beside the recommendation."""
@@ -56,7 +57,7 @@ def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     flaw = recommendation.unstable.get(row)
     if flaw:
         column = flaw.condition
-        per_month = flaw.stability.needless_per_month
+        per_month = flaw.evidence.rate.value
     elif limits or recommendation.by == NEEDLESS:
         rates = (limits[0] if limits else recommendation).estimates.value[row]
         column = int(rates.argmax())
@@ -75,4 +76,4 @@ def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
         except InputError:  # Older results hold only the name of a file with the stalls' lengths.
             return Causes(names=())
         stalls = scenario_stall_rates(cluster)
-    return find_causes(cluster, [] if flaw and flaw.run else stalls, per_month)
+    return find_causes(cluster, stalls, per_month)

@@ -1,0 +1,38 @@
+"""The sentences on a running cluster that only adds its needless elections to the trials."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from raftfast.runs.long_run.limit import NEEDLESS_MAX
+from .rates import rate_text
+
+if TYPE_CHECKING:
+    from raftfast.runs.long_run.cluster import RunningCluster
+    from raftfast.scenarios.scenario import Scenario
+
+
+class AddedRate(NamedTuple):
+    """A sentence for the headline if the rate is above the limit, and the lines below it."""
+
+    headline: str = ""
+    details: Sequence[str] = ()
+
+
+def single_rate(scenario: Scenario, running: RunningCluster) -> AddedRate:
+    """State the rate of one run, with its cause and with what its confirming run left open."""
+    # Most runs do not need these imports.
+    from raftfast.runs.long_run.causes import find_causes
+    from raftfast.runs.long_run.stalls import faultless_with_stalls, scenario_stall_rates
+    from .causes import cause_sentence
+    from .confirming_runs import run_caveats
+
+    per_month = running.evidence.rate.value
+    rate = rate_text(per_month, "needless election")
+    cluster = faultless_with_stalls(scenario, running.faults.stalls)
+    causes = find_causes(cluster, scenario_stall_rates(cluster), per_month)
+    details = [*cause_sentence(causes, "", [cluster]), *run_caveats(running.evidence.open_run)]
+    if per_month > NEEDLESS_MAX:
+        return AddedRate(f"However, a running cluster has {rate}.", details)
+    return AddedRate(details=[f"A running cluster has {rate}.", *details])

@@ -1,0 +1,110 @@
+"""What the judge has found out about a running cluster. Every command receives this type."""
+
+from __future__ import annotations
+
+import math
+from enum import IntEnum, StrEnum
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from raftfast.errors import NoLeaderError, RaftfastError, RunError, UnmeasurableError
+from .expectation import Expectation
+from .rate import ConfirmingRun, MonthlyRate
+
+LEADERLESS_MAX = 0.1
+_UNKNOWN_RATE = MonthlyRate(math.inf, math.inf, math.inf)
+
+
+class Effort(IntEnum):
+    """How much the judge simulates."""
+
+    GLANCE = 0  # Like ROUGH, but it stops early if the rate is far above the limit.
+    ROUGH = 1  # Only the rate, from a small sample.
+    PRECISE = 2  # The failovers and the rate, from the whole sample.
+    SETTLED = 3  # Only the rate, as precisely as the limit requires, with a confirming run.
+    CONFIRMED = 4  # PRECISE and SETTLED together.
+
+
+class Reason(StrEnum):
+    """Why a cluster has no figures."""
+
+    NO_LEADER = "no leader"  # The cluster keeps no leader, even without faults.
+    DEPOSED = "deposed"  # The leaders that end its trials do not last.
+    UNMEASURABLE = "unmeasurable"  # Leaving out the time between faults would distort it.
+    TOO_SLOW = "too slow"  # The measurement does not fit into the effort of this backend.
+    FAILED = "failed"  # The simulation has raised an error.
+
+
+class Flaw(NamedTuple):
+    reason: Reason
+    text: str
+
+
+class Evidence(Struct, frozen=True):
+    """The result of a measurement.
+
+    Attributes:
+        effort: The effort that was spent. It is GLANCE only if the measurement stopped early.
+        rate: The needless elections. They are infinite if there is a `flaw`.
+        leaderless: The fraction of crashes after which no leader lasts, although a quorum remains.
+        expectation: All figures, including `rate`, if the effort has timed the failovers.
+        run: The confirming run, if one was needed and the effort has included it.
+    """
+
+    effort: Effort
+    rate: MonthlyRate
+    leaderless: float = 0.0
+    expectation: Expectation | None = None
+    run: ConfirmingRun | None = None
+    flaw: Flaw | None = None
+
+    @classmethod
+    def of_flaw(cls, reason: Reason, text: str) -> Evidence:
+        return cls(Effort.ROUGH, _UNKNOWN_RATE, flaw=Flaw(reason, text))
+
+    @classmethod
+    def of_error(cls, error: RaftfastError) -> Evidence:
+        if isinstance(error, NoLeaderError):
+            return cls.of_flaw(Reason.NO_LEADER, str(error))
+        if isinstance(error, UnmeasurableError):
+            return cls.of_flaw(Reason.UNMEASURABLE, str(error))
+        return cls.of_flaw(Reason.FAILED, str(error))
+
+    @property
+    def reason(self) -> Reason | None:
+        return self.flaw.reason if self.flaw else None
+
+    @property
+    def error(self) -> str:
+        """The reason why the cluster could not be simulated, or "" if it could."""
+        if self.flaw is None or self.flaw.reason in (Reason.NO_LEADER, Reason.DEPOSED):
+            return ""
+        return self.flaw.text
+
+    @property
+    def replaces_leader(self) -> bool:
+        return self.leaderless <= LEADERLESS_MAX
+
+    @property
+    def open_run(self) -> ConfirmingRun | None:
+        """The confirming run, if it has ended before it settled the rate."""
+        return self.run if self.run and self.run.is_cut_short else None
+
+    def meets(self, limit: float) -> bool:
+        """Return whether the cluster is stable. An unlimited rate also accepts a flaw."""
+        return self.rate.value <= limit and self.replaces_leader
+
+    def required(self) -> Evidence:
+        """Return this evidence, or raise its flaw as an error."""
+        if self.flaw is None:
+            return self
+        errors = {Reason.NO_LEADER: NoLeaderError, Reason.UNMEASURABLE: UnmeasurableError}
+        raise errors.get(self.flaw.reason, RunError)(self.flaw.text)
+
+    @property
+    def figures(self) -> Expectation:
+        """The `expectation` of an effort that times the failovers. A flaw is raised as an error."""
+        expectation = self.required().expectation
+        assert expectation is not None
+        return expectation

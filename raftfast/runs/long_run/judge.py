@@ -1,0 +1,197 @@
+"""Measures a running cluster. Every command gets its failovers and its needless elections here.
+
+An election is *needless* if the old leader has not crashed. Its monthly rate is the sum of:
+
+1. the *estimate* of `LongTrials`, which simulates only the faults, and leaves out the quiet time;
+2. the elections that end their own cause, once for each time that the cause returns;
+3. the elections of a *confirming run*, which looks for the causes that the estimate can miss.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
+
+import numpy as np
+
+from raftfast._util.type_aliases import Progress
+from raftfast.core import constants as c
+from raftfast.errors import NoLeaderError, UnmeasurableError
+from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
+from raftfast.scenarios.loading.consistency import has_timely_heartbeats
+from raftfast.scenarios.scenario import Scenario
+from .collapse import find_collapse
+from .confirming_run import confirming_run
+from .evidence import LEADERLESS_MAX, Effort, Evidence
+from .expectation import FAILOVERS, Expectation
+from .hazards import missed_causes, network_may_depose
+from .limit import NEEDLESS_MAX
+from .player import HEARTBEATS_MAX, Player, episodes
+from .precision import DEFAULT, EXACT, ROUGH, Precision
+from .rate import NO_ELECTIONS, ConfirmingRun, MonthlyRate
+from .self_ending import SelfEnding, find_self_ending
+from .stalls import StallRate, scenario_stall_rates
+from .trials import LongTrials
+
+_FIRST_CRASHES = 3
+_CLEAR_MARGINS = 3
+"""A rough rate suffices if it exceeds the limit by this many margins of error."""
+_SIZE_WITH_EARLY_ELECTIONS = EXACT // 3
+"""An exact sample takes several times as long if most elections come within hours of a crash."""
+
+
+class ClusterJudge:
+    """Measures one cluster. Several measurements share their trials.
+
+    Of the cluster's events, only the repeated stalls count, and `stalls` replaces them.
+
+    Attributes:
+        progress: A function to call after each trial. Its total is 0, which means unknown.
+    """
+
+    progress: Progress | None = None
+
+    def __init__(
+        self,
+        cluster: Scenario,
+        crashes_per_month: float,
+        precision: Precision = DEFAULT,
+        stalls: Sequence[StallRate] | None = None,
+    ) -> None:
+        self.cluster = cluster
+        self._crashes = crashes_per_month
+        self._precision = precision
+        self._stalls = scenario_stall_rates(cluster) if stalls is None else stalls
+        self._runs: dict[tuple[float, float], ConfirmingRun] = {}  # by their limit and share
+
+    def measure(
+        self,
+        effort: Effort,
+        limit: float = NEEDLESS_MAX,
+        *,
+        size: int | None = None,
+        share: float = 1.0,
+    ) -> Evidence:
+        """Return the cluster's figures, or the reason why it has none.
+
+        `size` replaces the precision's number of crashes. `share` is this cluster's fraction of the
+        command's budget for confirming runs. Raises RaftfastError if a simulation fails.
+        """
+        try:
+            return self._measure(effort, limit, size or self._precision.size, share)
+        except (NoLeaderError, UnmeasurableError) as error:
+            return Evidence.of_error(error)
+
+    def _measure(self, effort: Effort, limit: float, size: int, share: float) -> Evidence:
+        if self._precision.screens_leaders:
+            if not has_timely_heartbeats(self.cluster):
+                raise NoLeaderError("the timeouts end before the next heartbeat")
+            if not has_other_candidates(self.cluster):
+                return Evidence(effort, NO_ELECTIONS)
+            self._require_lasting_leaders()
+        if effort == Effort.GLANCE:
+            if per_month := self.trials.rate_far_above(limit):
+                return Evidence(effort, MonthlyRate(per_month, limit, math.inf))
+            effort = Effort.ROUGH
+
+        times_failovers = effort in (Effort.PRECISE, Effort.CONFIRMED)
+        if not times_failovers:
+            size = min(size, ROUGH)
+        rate = self._estimate(size)
+        leaderless = 0.0
+        if self._precision.screens_leaders and has_spare_voter(self.cluster):
+            leaderless = self.trials.leaderless(size)
+        run = None
+        if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX:
+            rate = self._settled(rate, size, limit)
+            if run := self._confirming_run(rate, limit, share):
+                rate = rate.with_run(run, limit)
+        expectation = rate.added_to(self._expectation(size)) if times_failovers else None
+        return Evidence(effort, rate, leaderless, expectation, run)
+
+    @property
+    def is_costly(self) -> bool:
+        """Whether a settled rate takes the compiled backend seconds, and the other one minutes."""
+        if not has_other_candidates(self.cluster):
+            return False
+        return network_may_depose(self.cluster) or self.trials.has_stages
+
+    @cached_property
+    def trials(self) -> LongTrials:
+        """The trials for the rate. Their cluster lacks any cause that elections would end."""
+        if self._self_ending:
+            return self._long_trials(self._self_ending.settled, self._precision)
+        return self._long_trials(self.cluster, self._precision, self._player)
+
+    @cached_property
+    def _self_ending(self) -> SelfEnding | None:
+        return find_self_ending(self.cluster, self._crashes)
+
+    @cached_property
+    def _player(self) -> Player:
+        return Player(self.cluster, HEARTBEATS_MAX if self._precision.screens_leaders else math.inf)
+
+    def _long_trials(
+        self, cluster: Scenario, precision: Precision, player: Player | None = None
+    ) -> LongTrials:
+        trials = LongTrials(cluster, self._stalls, self._crashes, precision, player)
+        trials.progress = self.progress
+        return trials
+
+    def _require_lasting_leaders(self) -> None:
+        """A cluster that loses every leader is the slowest to simulate, so look for that first."""
+        player = self._player  # This refuses a cluster that would take hours.
+        if collapse := find_collapse(self.cluster):
+            raise NoLeaderError(collapse)
+        if self._self_ending or not has_spare_voter(self.cluster):
+            return
+        # Episodes are played in turn, so these crashes follow each other despite their equal times.
+        crashes = episodes(c.FAULT_CRASH, at_ns=np.zeros(_FIRST_CRASHES))
+        outcomes, _ = player.play(self.cluster.seed, 0, crashes)
+        if outcomes[:, c.EPISODE_QUIET_CHANGES].sum() >= _FIRST_CRASHES:
+            raise NoLeaderError("a running cluster replaces each new leader without any fault")
+
+    def _estimate(self, size: int) -> MonthlyRate:
+        rate = self.trials.rate(size)
+        return self._self_ending.added_to(rate, self._crashes) if self._self_ending else rate
+
+    def _settled(self, rate: MonthlyRate, size: int, limit: float) -> MonthlyRate:
+        """Enlarge a sample of this size until its rate is clearly on one side of the limit."""
+        is_clear_breach = rate.value - limit > _CLEAR_MARGINS * (rate.value - rate.low)
+        if size >= EXACT or is_clear_breach:
+            return rate
+        # The interval of a small sample can be too narrow if the trials have left out most stalls.
+        if self.trials.may_hide_elections(size):
+            larger = _SIZE_WITH_EARLY_ELECTIONS if self.trials.has_early_elections else EXACT
+            rate = self._estimate(max(size, larger))
+        return rate if rate.high <= limit else self._estimate(EXACT)
+
+    def _confirming_run(
+        self, estimate: MonthlyRate, limit: float, share: float
+    ) -> ConfirmingRun | None:
+        cluster = self._self_ending.settled if self._self_ending else self.cluster
+        if not missed_causes(cluster):
+            return None
+        if (limit, share) not in self._runs:
+            self._runs[limit, share] = confirming_run(cluster, estimate, limit, share)
+        return self._runs[limit, share]
+
+    def _expectation(self, size: int) -> Expectation:
+        expectation = self.trials.expectation(size)
+        if self._self_ending is None:
+            return expectation
+        # The cause is back after a crash, so it does delay the failovers.
+        timed = self._failover_trials.expectation(size)
+        times = {name: ms for name, ms in vars(timed).items() if name.startswith(FAILOVERS)}
+        added_per_month = self._estimate(size).value - expectation.needless_per_month
+        outage_ms = expectation.outage_ms_per_month + added_per_month * timed.failover_ms
+        return replace(
+            expectation, **times, leaderless=timed.leaderless, outage_ms_per_month=outage_ms
+        )
+
+    @cached_property
+    def _failover_trials(self) -> LongTrials:
+        only_crashes = self._precision._replace(bursts=0)
+        return LongTrials(self.cluster, [], self._crashes, only_crashes, self._player)

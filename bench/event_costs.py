@@ -18,7 +18,7 @@ from scipy.optimize import least_squares
 from raftfast import Scenario
 from raftfast._util.limits import ns
 from raftfast.runs.long_run import work
-from raftfast.runs.long_run.spikes import SteadyTrials
+from raftfast.runs.long_run.confirming_run import SteadyTrials
 from raftfast.runs.long_run.stalls import MONTH_MS, steady
 
 FACTORS = (
@@ -49,8 +49,8 @@ def random_cluster(rng: random.Random) -> Scenario:
 def simulated_fraction(cluster: Scenario) -> float:
     """Return the fraction of events that are not skipped, plus the price of skipping the rest."""
     trials = SteadyTrials(cluster)
-    _, priced_events = trials.run(0, ns(_HEARTBEATS * cluster.timeouts.heartbeat_ms))
-    events = priced_events / work.event_cost(cluster)
+    trials.run(0, ns(_HEARTBEATS * cluster.timeouts.heartbeat_ms))
+    events = trials.work / work.event_cost(cluster)
     return min(trials.simulated_events / events + work._UNEVENTFUL_COST, 1.0)
 
 

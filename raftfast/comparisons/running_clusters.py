@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
+from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
 from raftfast.runs.long_run.own_faults import Faults, common_crashes, has_stalls
 from raftfast.runs.long_run.precision import EXACT, ROUGH
@@ -26,12 +27,12 @@ _SIZE_FACTOR_MAX = 25
 def _sample_size(faults: Faults, trials: int) -> int:
     """Return the number of crashes of each side. A default sample grows with the trials."""
     if not faults.is_default:
-        return EXACT
+        return precisions.DEFAULT.size
     crash_per_trial = min(trials, _FEW_TRIALS) / EXACT
     size_factor = min(max(crash_per_trial, trials / _USUAL_TRIALS), _SIZE_FACTOR_MAX)
     if faults.stalls == "own":
         size_factor = max(size_factor, 1.0)  # Rare stalls need a whole sample.
-    return max(round(size_factor * EXACT), ROUGH)
+    return max(round(size_factor * precisions.DEFAULT.size), ROUGH)
 
 
 def with_running_clusters(

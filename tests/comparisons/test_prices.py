@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ctypes
 import re
-from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +14,7 @@ from raftfast.comparisons.prices import _dominators, dominates
 from raftfast.scenarios.strategies import strategy_catalog
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
+from tests.support.invented_judges import judge_with
 
 FAST = {"timeouts": {"election_ms": [150, 300]}}
 SLOW = {"timeouts": {"election_ms": [1500, 3000]}}
@@ -220,11 +220,11 @@ def test_a_side_that_never_replaces_a_leader_beats_nobody():
 
 
 def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
-    def trials(scenario, stalls, crashes, precision):
+    def judge(scenario, crashes, precision):
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
-        return SimpleNamespace(expectation=lambda: expectation)
+        return judge_with(expectation)
 
-    monkeypatch.setattr("raftfast.runs.long_run.cluster.LongTrials", trials)
+    monkeypatch.setattr("raftfast.runs.long_run.cluster.ClusterJudge", judge)
     found = prices(FAST, SLOW, stalls=(1, 5), seed=7, crashes_per_month=3, jobs=1, metrics="terms")
     assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2
 

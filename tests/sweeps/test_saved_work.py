@@ -63,7 +63,7 @@ def test_a_recommendation_checks_no_cluster_twice(monkeypatch, stalls):
     spec = etcd(range(500, 1100, 10), latency=[1, 150])
     with raftfast.sweep(spec, stalls=stalls, **ONE) as points:
         points.recommend()
-    long_runs = {"_stability", "_precise_json"}
+    long_runs = {"_short_check", "_precise_json"}
     tasks = [task for _, task in calls if task.function.__name__ in long_runs]
     distinct = {(task.function, spec.simulated(task.point), task.arguments) for task in tasks}
     assert len(tasks) == len(distinct) > 2

@@ -22,6 +22,7 @@ from raftfast.errors import NoLeaderError, UnmeasurableError
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.loading.consistency import has_timely_heartbeats
 from raftfast.scenarios.scenario import Scenario
+from . import precision as precisions
 from .collapse import find_collapse
 from .confirming_run import confirming_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
@@ -29,7 +30,7 @@ from .expectation import FAILOVERS, Expectation
 from .hazards import missed_causes, network_may_depose
 from .limit import NEEDLESS_MAX
 from .player import HEARTBEATS_MAX, Player, episodes
-from .precision import DEFAULT, EXACT, ROUGH, Precision
+from .precision import EXACT, ROUGH, Precision
 from .rate import NO_ELECTIONS, ConfirmingRun, MonthlyRate
 from .self_ending import SelfEnding, find_self_ending
 from .stalls import StallRate, scenario_stall_rates
@@ -57,12 +58,12 @@ class ClusterJudge:
         self,
         cluster: Scenario,
         crashes_per_month: float,
-        precision: Precision = DEFAULT,
+        precision: Precision | None = None,
         stalls: Sequence[StallRate] | None = None,
     ) -> None:
         self.cluster = cluster
         self._crashes = crashes_per_month
-        self._precision = precision
+        self._precision = precision or precisions.DEFAULT
         self._stalls = scenario_stall_rates(cluster) if stalls is None else stalls
         self._runs: dict[tuple[float, float], ConfirmingRun] = {}  # by their limit and share
 

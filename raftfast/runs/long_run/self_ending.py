@@ -95,7 +95,7 @@ def _simulated_returns(cluster: Scenario, per_month: float) -> SelfEnding | None
     trials = SteadyTrials(steady(cluster, [], MONTH_MS).replace(**keys))
     usual_gap_ns = ns(MONTH_MS / max(per_month, 1))
     budget = work_budget(trials)
-    if _RETURNS_MIN * 2 * _QUIET_GAPS * usual_gap_ns * trials.work_per_ns > budget / 4:
+    if _RETURNS_MIN * 2 * _QUIET_GAPS * usual_gap_ns * trials.work_per_ns > budget / 2:
         return None
     outcomes: list[SteadyOutcome] = []
     while len(outcomes) < _RETURNS and trials.work < budget:
@@ -107,10 +107,13 @@ def _simulated_returns(cluster: Scenario, per_month: float) -> SelfEnding | None
         return None
     elections = sum(outcome.elections for outcome in outcomes)
     lasted_ms = sum(outcome.last_election_ns for outcome in outcomes) / NS_PER_MS
+    leader = mode(outcome.leader for outcome in outcomes)
+    # A crash removes that leader, so a cluster that began with it does not stand for a return.
+    returns = sum(bool(outcome.elections) or outcome.leader != leader for outcome in outcomes)
     return SelfEnding(
-        settled=_settled(cluster, mode(outcome.leader for outcome in outcomes)),
+        settled=_settled(cluster, leader),
         lasting_per_month=elections * MONTH_MS / lasted_ms if elections else 0.0,
-        per_return=elections / len(outcomes),
+        per_return=elections / max(returns, 1),
     )
 
 

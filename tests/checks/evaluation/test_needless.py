@@ -14,7 +14,8 @@ import raftfast
 from raftfast.checks.evaluation import needless
 from raftfast.checks.templates import timeout_gate
 from raftfast.cli import main
-from raftfast.runs.long_run.spikes import SpikeRun
+from raftfast.runs.long_run import judge
+from tests.support.invented_sweeps import spike_run
 
 pytestmark = [
     pytest.mark.usefixtures("in_tmp_path", "untimed_checks"),
@@ -23,6 +24,7 @@ pytestmark = [
 
 RATE = "needless_per_month"
 SPIKES = {"latency_ms": {"lognormal": [3, 1]}}
+ORDERED_SPIKES = {**SPIKES, "ordered": True}
 DISK = {"writes_per_s": 50, "persist_ms": {"p50": 2, "p99": 15, "max": 3000}}
 
 
@@ -64,7 +66,7 @@ def test_a_rate_near_its_limit_is_as_precise_as_that_of_a_run():
     ("keys", "reason"),
     [
         ({"under": "slow-disk"}, "faults other than"),
-        (pauses(500, who="follower"), "faults other than"),
+        ({"event": [{"do": "pause", "who": 1, "at_ms": 9, "for_ms": 500}]}, "faults other than"),
         ({"heartbeat_ms": 0.05}, "5,000 heartbeats"),
         (DISK | {"nodes": 2, "kind": "cold-start", "election_ms": [4000, 8000]}, "spare voter"),
     ],
@@ -87,9 +89,9 @@ def test_a_missing_baseline_is_not_blamed_for_an_unchecked_limit():
     [(0, 0.1, 0, "ok"), (1, 0.1, 4, "undecided"), (3, 0.1, 3, "breached"), (0, 0, 4, "unchecked")],
 )
 def test_the_search_for_spikes_decides_the_status(elections, months, code, status, monkeypatch):
-    run = SpikeRun(elections, months, ("latency spikes",))
-    monkeypatch.setattr("raftfast.runs.long_run.needless.confirming_run", lambda *_: run)
-    exit_code, result = checked(scale=3, **SPIKES)
+    run = spike_run(elections, months)
+    monkeypatch.setattr("raftfast.runs.long_run.judge.confirming_run", lambda *_: run)
+    exit_code, result = checked(scale=3, **ORDERED_SPIKES)
     assert (exit_code, result.status) == (code, status)
     assert ("caused no election in 3 days" in result.words) == (status == "ok")
 
@@ -97,9 +99,9 @@ def test_the_search_for_spikes_decides_the_status(elections, months, code, statu
 @pytest.mark.slow
 def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
     monkeypatch.setattr(
-        "raftfast.runs.long_run.needless.confirming_run", lambda *_: SpikeRun(30, 1.0)
+        "raftfast.runs.long_run.judge.confirming_run", lambda *_: spike_run(30, 1.0)
     )
-    code, result = checked(40, scale=3, pre_vote="on", **SPIKES, **pauses(3000))
+    code, result = checked(40, scale=3, pre_vote="on", **ORDERED_SPIKES, **pauses(3000))
     assert (code, result.value) == (3, pytest.approx(60, abs=3))
 
 
@@ -154,7 +156,8 @@ def test_init_allows_twice_the_current_rate():
 
 @pytest.mark.slow
 def test_init_needs_no_precise_rate_for_a_limit_with_room(monkeypatch):
-    monkeypatch.delattr(needless, "EXACT")
+    monkeypatch.setattr(judge, "_SIZE_WITH_EARLY_ELECTIONS", None)
+    monkeypatch.setattr(judge, "EXACT", 241)
     assert main(["init", "--check", "etcd-3.5", "-ploss=0.3", "-pthin_streams=false"]) == 0
     assert RATE in Path("raftfast.toml").read_text("utf-8")
 
@@ -184,10 +187,10 @@ def test_the_interpreted_backend_gets_no_limit_that_takes_minutes(options, has_l
 )
 def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, sizes):
     cluster = raftfast.Scenario.of("etcd", nodes=3, writes_per_s=200, persist_ms=disk)
-    rates = needless.MonthlyRate
-    with mock.patch.object(rates, "estimated", wraps=rates.estimated) as measured:
-        needless.NeedlessRates(cluster).for_limit(limit)
-    assert [call.args[1] for call in measured.call_args_list] == sizes
+    own = needless.own_judge(cluster)
+    with mock.patch.object(own, "_estimate", wraps=own._estimate) as measured:
+        needless.settled_rate(own, limit)
+    assert [call.args[0] for call in measured.call_args_list] == sizes
 
 
 def test_init_writes_no_limit_that_would_be_unchecked(capsys):
@@ -198,10 +201,11 @@ def test_init_writes_no_limit_that_would_be_unchecked(capsys):
 @pytest.mark.slow
 def test_init_writes_no_limit_that_the_search_for_spikes_would_breach(monkeypatch):
     monkeypatch.setattr(
-        "raftfast.runs.long_run.needless.confirming_run", lambda *_: SpikeRun(30, 0.1)
+        "raftfast.runs.long_run.judge.confirming_run", lambda *_: spike_run(30, 0.1)
     )
     event = '{do="pause",who="leader",every_ms="1 day",for_ms=3000}'
-    own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", "-platency={lognormal=[3,1]}")
+    spikes = ["-platency={lognormal=[3,1]}", "-pordered=true"]
+    own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", *spikes)
     assert 600 < float(own.removeprefix("<=")) < 1000
 
 

@@ -3,16 +3,19 @@
 import pytest
 
 from raftfast import InputError, RunError, Scenario
-from raftfast.output.reports.sweep.confirming_runs import run_caveats
-from raftfast.runs.long_run import spikes
-from raftfast.runs.long_run.hazards import Hazards, find_hazards
-from raftfast.runs.long_run.spikes import SpikeRun, confirming_run
+from raftfast.output.reports.confirming_runs import run_caveats
+from raftfast.runs.long_run.confirming_run import SteadyTrials, confirming_run
+from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.hazards import Hazards, find_hazards, missed_causes, network_may_depose
+from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.runs.long_run.precision import QUICK
+from raftfast.runs.long_run.rate import NO_ELECTIONS, ConfirmingRun
 from raftfast.runs.margins import margin_ms
 from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.sweeps.analysis.verification.stability import harshest_conditions
 
-SPIKES = {"latency": {"mixture": [[0.99999, 2], [0.00001, 400]]}}
+SPIKES = {"latency": {"mixture": [[0.99999, 2], [0.00001, 400]]}, "ordered": True}
 DISK = {"persist_ms": {"mixture": [[0.999, 1], [0.001, 400]]}, "writes_per_s": 1}
 LOSS = {"loss": 0.01}
 
@@ -107,39 +110,51 @@ def test_the_four_harshest_conditions_cover_each_cause():
 
 
 @pytest.mark.parametrize(
-    ("backend", "hazards", "runs", "caveat"),
+    ("keys", "causes"),
     [
-        ("compiled", (1, 1, 0), [(1, 0.5, 8)], "spikes and slow disk writes, this"),
-        ("compiled", (0, 0, 1), [(0, 0.5, 8)], "with your message loss, this"),
-        ("python", (1, 1, 0), [(0, 0.5, 1)], "too slow for a run with your slow disk writes"),
-        ("python", (0, 0, 1), [], "too slow for a run with your message loss"),
+        (DISK, ()),
+        (LOSS, ()),
+        ({**LOSS, "check_quorum": True}, ("message loss",)),
+        ({**SPIKES, **DISK}, ("latency spikes",)),
+        ({**SPIKES, "ordered": False}, ()),  # The next heartbeat overtakes the late one.
     ],
 )
-def test_what_each_backend_runs(backend, hazards, runs, caveat, monkeypatch):
-    def search(scenario, fraction, extension, limit):
-        assert limit == 5
-        seen.append((scenario.scenario.writes_per_s, fraction, extension))
-        return SpikeRun(0, 0.5)
-
-    seen = []
-    monkeypatch.setattr(spikes, "search_spikes", search)
-    run = confirming_run(cluster(**DISK), Hazards(*hazards), 2, backend, limit=5)
-    assert seen == runs
-    assert caveat in run_caveats(run)[-1]
+def test_a_confirming_run_looks_only_for_what_the_estimate_can_miss(keys, causes):
+    assert missed_causes(cluster(election=(150, 300), **keys)) == causes
 
 
-def test_only_three_quiet_months_need_no_caveat(monkeypatch):
+@pytest.mark.parametrize(
+    ("name", "keys", "is_harmless"),
+    [
+        ("etcd", {"loss": 0.001}, True),
+        ("etcd", {"latency": {"p50": 2, "p99": 20}, "loss": 0.001}, True),
+        ("consul", {"loss": 0.01}, True),
+        ("etcd", {"loss": 0.05}, False),
+        ("etcd-3.4", {"loss": 0.01}, False),
+        ("paper", {"loss": 0.01}, False),
+        ("logcabin", {"latency": {"p50": 2.5, "p99": 47}}, False),
+    ],
+)
+def test_harmless_loss_and_tails_need_no_simulation(name, keys, is_harmless):
+    assert network_may_depose(Scenario.of(name, **keys)) != is_harmless
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["etcd", "etcd-3.4", "nomad", "tikv", "kafka", "raft-rs", "jraft"])
+def test_the_highest_harmless_loss_causes_no_elections(name):
+    losses = [1e-6, 1e-5, 1e-4, 3e-4, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1]
+    clusters = [Scenario.of(name, nodes=3, loss=loss) for loss in losses]
+    *_, highest = (one for one in clusters if not network_may_depose(one))
+    assert ClusterJudge(highest, 1, QUICK).measure(Effort.ROUGH).rate.value < 0.01
+
+
+def test_only_a_run_that_was_cut_short_needs_a_caveat(monkeypatch):
     def fail(*_):
         raise RunError("too many terms")
 
-    assert run_caveats(SpikeRun(0, 3, ("loss",))) == []
-    assert "up to 75 needless elections a month" in run_caveats(SpikeRun(0, 0.04, ("loss",)))[0]
-    assert "up to 1 needless election a month" in run_caveats(SpikeRun(0, 2.9, ("loss",)))[0]
-    assert run_caveats(SpikeRun(1, 3, ("loss",)))[0].endswith("had 1 needless election.")
-    (caveat,) = run_caveats(SpikeRun(1, 3, ("latency spikes",)))
-    assert "had 1 needless election, so it may have up to 1.9 a month" in caveat
-    (caveat,) = run_caveats(SpikeRun(0, 3, ("spikes",), ("loss",)))
-    assert "interpreted" in caveat
-    monkeypatch.setattr(spikes, "search_spikes", fail)
-    failed = confirming_run(cluster(), Hazards(1, 0, 0), 1, "compiled")
-    assert "failed, so this configuration is unconfirmed" in run_caveats(failed)[0]
+    assert run_caveats(ConfirmingRun(1, 3, ("loss",))) == []
+    (caveat,) = run_caveats(ConfirmingRun(0, 0.1, ("loss",), is_cut_short=True))
+    assert "cannot rule out 37 needless elections a month" in caveat
+    monkeypatch.setattr(SteadyTrials, "run", fail)
+    failed = confirming_run(cluster(election=(150, 300), **SPIKES), NO_ELECTIONS, 1, 1)
+    assert run_caveats(failed) == ["The confirming run with your latency spikes failed."]

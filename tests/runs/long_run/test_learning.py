@@ -155,7 +155,7 @@ def test_a_plain_run_shows_a_strategy_only_the_times_of_its_trials():
         times_ms.append(draw.now_ms)
         return draw.uniform_ms
 
-    str(raftfast.run(THREE, 20, strategy=logging, jobs=1))
+    raftfast.run(THREE, 20, strategy=logging, jobs=1).to_dict()
     assert max(times_ms) < 60_000
 
 

@@ -195,7 +195,7 @@ def test_stalls_too_short_to_simulate_still_count_as_time_without_a_leader():
 
 @pytest.mark.slow
 def test_elections_without_a_fault_add_to_those_of_stalls():
-    lossy = PAPER.replace(**{"network.loss": 0.05})
+    lossy = PAPER.replace(**{"network.loss": 0.03})
     alone = expectation_for(lossy, (1e-3, (500, 600))).needless_per_month
     both = expectation_for(lossy, (alone / MONTH_DAYS, (500, 600))).needless_per_month
     assert both == pytest.approx(2 * alone, rel=0.25)

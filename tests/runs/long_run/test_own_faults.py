@@ -8,7 +8,7 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.runs.long_run.own_faults import default_stalls, scenario_crashes
+from raftfast.runs.long_run.own_faults import choose_faults, scenario_crashes
 from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -47,14 +47,19 @@ def words(line):
         ({"event": [PAUSES], "under": "leader-crash"}, "own"),
         ({"event": [PAUSES], "under": "slow-disk"}, None),
         ({"event": [PAUSES], "under": "rolling-upgrade"}, None),
-        ({"event": [PAUSES], "on": "committed"}, None),
+        ({"event": [PAUSES], "on": "committed"}, "adds"),
+        ({"loss": 0.05}, "adds"),
+        ({"loss": 0.05, "event": [PAUSES]}, "own"),
+        ({"loss": 0.05, "kind": "cold-start"}, None),
+        ({"loss": 0.001}, None),
     ],
 )
 def test_which_scenarios_get_a_running_cluster(keys, expected):
     keys = dict(keys)
     under = keys.pop("under", None)
     scenario = Scenario.of("etcd", **keys)
-    assert default_stalls([scenario.under(under) if under else scenario]) == expected
+    faults = choose_faults([scenario.under(under) if under else scenario])
+    assert (faults and (faults.stalls if faults.leads else "adds")) == expected
 
 
 def test_a_crash_of_a_random_server_hits_the_leader_with_its_share():

@@ -52,8 +52,9 @@ def test_other_writes_are_kept_in_a_run_that_fits_the_budget(reason):
     assert saved.scenario.scenario.writes_per_s == original.scenario.writes_per_s
     assert "has only 10 trials" in saved.comment[1]
     trials = saving.SteadyTrials(saved.scenario)
-    events = sum(trials.run(trial, trials.config.duration_ns)[1] for trial in range(10))
-    assert 0.5e6 < events < 1.5e6
+    for trial in range(10):
+        trials.run(trial, trials.config.duration_ns)
+    assert 0.5e6 < trials.work < 1.5e6
 
 
 def test_trials_are_reduced_before_their_duration(monkeypatch):

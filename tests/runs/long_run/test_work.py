@@ -5,8 +5,8 @@ from msgspec.structs import replace
 
 from raftfast import Scenario, engine
 from raftfast.core.constants import FAULT_CRASH
+from raftfast.runs.long_run.confirming_run import SteadyTrials
 from raftfast.runs.long_run.player import Player, episodes
-from raftfast.runs.long_run.spikes import SteadyTrials
 from raftfast.runs.long_run.stalls import steady
 from raftfast.runs.long_run.work import event_cost
 from raftfast.runs.worker import Worker
@@ -26,7 +26,7 @@ def test_the_work_is_the_same_without_shortcuts(monkeypatch, name, keys):
         player = Player(cluster, keeps_writes=True)
         assert player.config.every_event == every_event
         player.play(1, 0, episodes(FAULT_CRASH, [0] * 5))
-        return trials.run(0, 10**11), player.events
+        return trials.run(0, 10**11), trials.work, player.events
 
     assert work(0) == work(1)
 
@@ -34,10 +34,10 @@ def test_the_work_is_the_same_without_shortcuts(monkeypatch, name, keys):
 @pytest.mark.parametrize(
     ("keys", "lowest", "highest"),
     [
-        ({}, 0.005, 0.01),
-        ({"loss": 0.005, "thin_streams": False}, 0.005, 0.01),
+        ({}, 0.0005, 0.002),
+        ({"loss": 0.005, "thin_streams": False}, 0.0005, 0.002),
         ({"loss": 0.1, "thin_streams": False}, 0.1, 0.4),
-        ({"loss": 0.005}, 0.01, 0.02),
+        ({"loss": 0.005}, 0.005, 0.02),
         ({"loss": 0.1}, 0.4, 1),
         (DISK, 0.05, 0.4),
         ({"latency": {"lognormal": [100, 1]}}, 0.5, 1),

@@ -9,11 +9,11 @@ import pytest
 
 import raftfast
 from raftfast import InputError, SweepResult
-from raftfast.runs.long_run.stability import Stability
 from raftfast.runs.margins import margin_ms
 from raftfast.sweeps.analysis.verification import stability
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
+from tests.support.invented_sweeps import rated, script_checks
 
 pytestmark = [
     pytest.mark.skipif(not HAS_COMPILED, reason="needs thousands of trials"),
@@ -28,13 +28,8 @@ def known_limit(monkeypatch, in_tmp_path):
 
     monkeypatch.setattr("raftfast.sweeps.stall_metrics._default_stalls", lambda *_, **__: None)
 
-    def check(cluster, may_stop_early):
-        return Stability((1050 / margin_ms(cluster)) ** 10)
-
-    monkeypatch.setattr(stability, "check_stability", check)
-    monkeypatch.setattr(stability, "check_slow_writes", lambda cluster: check(cluster, False))
+    script_checks(monkeypatch, lambda cluster, _: rated((1050 / margin_ms(cluster)) ** 10))
     monkeypatch.setattr(stability, "tolerated_stall_ms", lambda cluster, _: margin_ms(cluster))
-    monkeypatch.setattr(stability, "confirming_run", lambda *_: stability.SpikeRun(0, 3.0))
 
 
 def sweep(arguments, code=0):

@@ -43,7 +43,8 @@ SWEEPS = [
     f"etcd -L 'latency=1,{SHORT}'",
     f"etcd -p matrix_ms=matrix.csv {STALLS}",
     "etcd -p matrix_rtt_ms=matrix.csv",
-    *(f"etcd -p '{key}={SHORT}'" for key in sorted(DISTRIBUTIONS)),
+    *(f"etcd -p '{key}={SHORT}'" for key in sorted(DISTRIBUTIONS - {"network.overhead_ms"})),
+    f"etcd -p matrix_ms=matrix.csv -p 'overhead_ms={SHORT}'",
 ]
 
 

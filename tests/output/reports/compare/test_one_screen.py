@@ -58,7 +58,7 @@ def test_the_winners_needless_campaigns_are_shown_whether_or_not_it_is_the_refer
     text = table.text(compared(*sides.split(), scenario="rejoin", trials=100))
     assert re.search(r"etcd-3\.5 .*has the shortest unavailable time", text)
     (winner,) = re.findall(r"^etcd-3\.5  .*", text, re.MULTILINE)
-    assert "163.13" in winner
+    assert "163.14" in winner
 
 
 def test_the_shared_table_begins_with_the_metric_of_the_headline():

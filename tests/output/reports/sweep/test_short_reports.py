@@ -7,9 +7,6 @@ import pytest
 
 import raftfast
 from raftfast.output.plots.sweep_caption import Caption
-from raftfast.output.reports.sweep.confirming_runs import run_caveats
-from raftfast.runs.long_run.hazards import LOSS, SPIKES, WRITES
-from raftfast.runs.long_run.spikes import SpikeRun
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
 from tests.support.figures import assert_fits, subtitle
@@ -114,23 +111,6 @@ def test_details_need_verbose_except_in_html(folder, line):
     assert detail not in printed(folder, f"{line} --report page.html")
     assert detail in printed(folder, f"{line} --verbose")
     assert detail in (folder / "page.html").read_text("utf-8")
-
-
-@pytest.mark.parametrize("is_brief", [False, True])
-@pytest.mark.parametrize(
-    ("run", "is_mentioned"),
-    [
-        (SpikeRun(0, 0.1, (WRITES,)), False),
-        (SpikeRun(0, 0.1, (SPIKES,)), True),
-        (SpikeRun(0, 0.1, (LOSS,)), True),
-        (SpikeRun(0, 0.1, (WRITES, LOSS)), True),
-        (SpikeRun(1, 0.1, (WRITES,)), True),
-        (SpikeRun(0, 0.0, (WRITES,)), True),
-        (SpikeRun(0, 0.0, omitted=(WRITES,)), True),
-    ],
-)
-def test_only_a_quiet_run_with_slow_writes_alone_goes_unmentioned(run, is_mentioned, is_brief):
-    assert bool(run_caveats(run, is_brief=is_brief)) == is_mentioned
 
 
 @needs_sweeps

@@ -5,10 +5,11 @@ import re
 import pytest
 
 import raftfast
-from raftfast.runs.long_run.spikes import SpikeRun
-from raftfast.runs.long_run.stability import Stability, check_slow_writes
+from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.precision import VERDICT
 from raftfast.sweeps.analysis.verification import stability
 from tests.conftest import HAS_COMPILED
+from tests.support.invented_sweeps import STABLE, rated, script_checks
 
 BUSY_DISK = {"writes_per_s": 500, "persist_ms": {"p50": 10, "p99": 200, "max": 1000}}
 CLUSTER = {"kind": "leader-crash", "heartbeat_ms": 100, "nodes": 3, "trials": 50, **BUSY_DISK}
@@ -20,19 +21,19 @@ def _as_in_a_large_sweep(monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.stall_metrics._PRECISE_POINTS_MAX", 0)
 
 
-@pytest.fixture
-def passing_checks(monkeypatch):
-    monkeypatch.setattr(stability, "check_stability", lambda *_, **__: Stability(0.0))
-    monkeypatch.setattr(stability, "confirming_run", lambda *_: SpikeRun(0, 1.0))
-
-
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="simulates years")
-def test_a_winner_is_measured_precisely_although_the_other_checks_pass(passing_checks):
-    with raftfast.sweep(vary={"election_ms": ["1000..2000", "1500..3000"]}, **CLUSTER) as result:
+def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypatch):
+    def _short_check(*_):
+        return STABLE
+
+    monkeypatch.setattr(stability, "_short_check", _short_check)
+    with raftfast.sweep(
+        vary={"election_ms": ["1000..2000", "1500..3000"]}, jobs=1, **CLUSTER
+    ) as result:
         recommendation = result.recommend()
     assert recommendation.winner == 1
-    assert 15 < recommendation.unstable[0].stability.needless_per_month < 60
+    assert 15 < recommendation.unstable[0].evidence.rate.value < 60
 
 
 @pytest.mark.slow
@@ -40,51 +41,49 @@ def test_a_winner_is_measured_precisely_although_the_other_checks_pass(passing_c
 @pytest.mark.parametrize("seed", [2, 5])
 def test_a_rough_sample_without_elections_does_not_clear_a_busy_disk(seed):
     cluster = raftfast.Scenario.of(None, election_ms="1000..2000", seed=seed, **CLUSTER)
-    assert not check_slow_writes(cluster).is_stable
+    assert not stability._daily_stall_judge(cluster, VERDICT).measure(Effort.SETTLED).meets(1)
 
 
-@pytest.mark.parametrize("check", ["check_stability", "check_slow_writes", "confirming_run"])
+@pytest.mark.parametrize("failing", [Effort.GLANCE, Effort.SETTLED])
 @pytest.mark.parametrize("rates", [{1: 50, 20: 5}, {1: 5, 20: 50}], ids=["near", "far"])
-def test_a_rejected_row_has_its_worst_condition(check, rates, passing_checks, monkeypatch):
-    def failing(cluster, *_, **__):
-        rate = rates[cluster.network.latency_ms.parameters[0]]
-        return SpikeRun(rate, 1.0) if check == "confirming_run" else Stability(rate)
+def test_a_rejected_row_has_its_worst_condition(failing, rates, monkeypatch):
+    def check(cluster, effort):
+        return rated(rates[cluster.network.latency_ms.parameters[0]] if effort == failing else 0)
 
-    monkeypatch.setattr(stability, "check_slow_writes", lambda _: Stability(0.0))
-    monkeypatch.setattr(stability, check, failing)
+    script_checks(monkeypatch, check)
     vary = {"election_ms": ["500..1000", "600..1200"], "latency_ms": list(rates)}
     with raftfast.sweep(vary=vary, **CLUSTER) as result:
         flaws = result.recommend().unstable.values()
-    assert [flaw.stability.needless_per_month for flaw in flaws] == [50, 50]
+    assert [flaw.evidence.rate.value for flaw in flaws] == [50, 50]
 
 
 @pytest.mark.slow
-def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(passing_checks, monkeypatch):
-    def check(cluster, **_):
-        return Stability(50.0 if cluster.timeouts.scale == 1 else 0.0)
+def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(monkeypatch):
+    def check(cluster, _):
+        return rated(50.0 if cluster.timeouts.scale == 1 else 0.0)
 
-    monkeypatch.setattr(stability, "check_stability", check)
+    script_checks(monkeypatch, check)
     vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1.25, 22.5]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         text = " ".join(str(result.recommend()).split())
     assert text.count(" x ") == text.count("unstable: 50 a month") == 1
 
 
-def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(passing_checks, monkeypatch):
+def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(monkeypatch):
     repeated = []
 
-    def check(cluster, may_stop_early):
-        if not may_stop_early:
+    def check(cluster, effort):
+        if effort == Effort.ROUGH:
             repeated.append(cluster.timeouts.scale)
-        return Stability(100 + 1000 * cluster.network.loss, stopped_early=may_stop_early)
+        return rated(100 + 1000 * cluster.network.loss, effort)
 
-    monkeypatch.setattr(stability, "check_stability", check)
+    script_checks(monkeypatch, check)
     monkeypatch.setattr(stability, "_REPEATED_MAX", 2)
     vary = {"scale": [1, 2], "nodes": [3, 5], "latency_ms": [1, 9], "loss": [0, 0.1]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         flaws = result.recommend().unstable.values()
     assert len(repeated) == 2
-    assert Stability(200) in [flaw.stability for flaw in flaws]
+    assert rated(200) in [flaw.evidence for flaw in flaws]
 
 
 @pytest.mark.slow

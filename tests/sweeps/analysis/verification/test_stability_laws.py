@@ -146,7 +146,7 @@ def test_no_command_overlooks_rare_spikes(rough_rates):
     assert verdicts == [(False, None), (False, None), (False, "long")]
     assert compared.prices[0].expectation.needless_per_month > 100
     text = " ".join(str(compared).split())
-    assert "Needless elections with short come mostly from latency spikes." in text
+    assert "Needless elections with short come mostly from latency spikes, and" in text
 
     swept = recommend(short, {"election-timeout": [500, 2000]}, stalls=stalls)
     assert swept.rows()[1]["needless_per_month"] > 100

@@ -66,7 +66,7 @@ def store(path, text):
 def test_only_the_winner_is_checked_between_the_extremes(tasks, tmp_path):
     run_command(*SWEEP.split(), cwd=tmp_path)
     assert len(tasks) == len(set(tasks))
-    checked = {int(name.split()[1]) for name in tasks if name.startswith("_stability")}
+    checked = {int(name.split()[1]) for name in tasks if name.startswith("_short_check")}
     assert len({point // 4 for point in checked if point % 4 in (1, 2)}) == 1
 
 

@@ -5,6 +5,8 @@ import pickle
 import random
 import re
 import shlex
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -65,10 +67,28 @@ def test_a_rate_above_the_limit_costs_the_star():
     assert "*" in rows["5000"]
 
 
+@pytest.mark.follows("--crashes 1/month")
 def test_the_interpreted_backend_names_what_it_has_not_measured(monkeypatch):
-    monkeypatch.setattr(cluster.engine, "name", lambda: "python")
-    done = command("run", "paper", "-p", "loss=1%", "-n", "20", "--format", "json", cwd=".")
-    assert "interpreted backend is too slow" in json.loads(done.stdout)["not_measured"]
+    def report(*options):
+        line = ["run", "paper", "-p", "loss=1%", "-n", "20", "--format", "json", *options]
+        return json.loads(command(*line, cwd=".").stdout)
+
+    monkeypatch.setattr(cluster, "engine", SimpleNamespace(name=lambda: "python", PYTHON="python"))
+    assert report()["not_measured"].endswith("add --crashes 1/month")
+    assert report("--crashes", "1/month")["expectation"][RATE] > 1
+
+
+@pytest.mark.follows("-p kind=steady -p duration=730h -n 3")
+def test_a_run_that_was_cut_short_names_a_command_for_the_monthly_rate(monkeypatch):
+    def printed(*options):
+        line = ["run", "logcabin", "-p", "nodes=3", "-p", "latency={p50=2.5,p99=47}", *options]
+        return command(*line, "-p", "electionTimeoutMilliseconds=1000", cwd=".").stdout
+
+    assert "cannot rule out" not in words(printed())
+    monkeypatch.setattr("raftfast.runs.long_run.confirming_run._WORK", 1e4)
+    options = re.search(r"cannot rule out .* `raftfast run` with (.*? -n 3)", words(printed()))[1]
+    months = json.loads(printed(*options.split(), "--format", "json"))
+    assert months["metrics"]["leader_changes"]["mean"] < 3
 
 
 @pytest.mark.parametrize(("lease_ms", "code"), [(500, 0), (300, 3)])
@@ -174,14 +194,15 @@ def test_all_commands_give_one_rate(seed):
     expectation = raftfast.run(scenario, crashes_per_month=1).expectation
     low, high = expectation.interval(RATE)
 
-    rates = {
-        "compare": raftfast.compare(scenario, longer, crashes_per_month=1)
-        .prices[0]
-        .expectation.needless_per_month
-    }
-    rates["check"] = raftfast.check(scenario, thresholds=f"{RATE}<=1").results[0].value
+    price, _ = raftfast.compare(scenario, longer, crashes_per_month=1).prices
+    rates = {"compare": price.expectation.needless_per_month}
+    if keys.keys() & {"event", "persist_ms", "latency"}:
+        tuned = raftfast.tune(scenario, stalls_per_day=None if "event" in keys else 0)
+        rates["tune"] = tuned.current.expectation.needless_per_month
+    Path("cluster.toml").write_text(scenario.to_toml(), encoding="utf-8")
+    rates["check"] = raftfast.check("cluster.toml", thresholds=f"{RATE}<=1").results[0].value
     with raftfast.sweep(
-        scenario, vary={"electionTimeoutMilliseconds": [1000]}, crashes_per_month=1
+        scenario, vary={"electionTimeoutMilliseconds": [1000, 9000]}, crashes_per_month=1
     ) as points:
         rates["sweep"] = points.recommend(where=f"{RATE}<=1e9").needless_per_month
     # Each of the other rates has an interval of its own, which is at most as wide again.

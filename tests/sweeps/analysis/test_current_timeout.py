@@ -17,7 +17,6 @@ def report(line):
     return " ".join(done.stdout.split())
 
 
-@pytest.mark.follows("State yours with")
 def test_an_unknown_timeout_can_be_stated():
     sweep = f"-L election=50..100,75..150,100..200 {FAST}"
     unknown = report(sweep)

@@ -69,8 +69,8 @@ def test_a_collapse_breaches_any_limit_on_needless_elections(keys):
 def test_one_lossy_link_breaches_only_what_the_other_links_breach():
     link = {"network.link": [{"from": 0, "to": 1, "loss": 0.05, "one_way": True}], "nodes": 3}
     result = needless(100, **link)
-    assert result.status == "undecided"
-    assert "some links lose more messages" in result.words
+    assert result.status == "ok"
+    assert 0.1 < result.value < 3  # The lossy link matters only until another server leads.
     assert needless(100, loss=0.04, **link).status == "breached"
     assert needless(100, loss=0.05, nodes=3).status == "breached"
 
@@ -136,7 +136,7 @@ def test_a_few_censored_trials_fail_a_check_only_if_no_leader_lasts(keys, code):
 )
 def test_a_side_whose_leader_does_not_last_does_not_win(scenario, bad, good, problem):
     assert f"However, {problem}" in words("run", *scenario, f"-pelection_ms={bad}")
-    assert "However" not in words("run", *scenario, f"-pelection_ms={good}")
+    assert problem not in words("run", *scenario, f"-pelection_ms={good}")
     for sides in (f"{bad},{good}", f"{good},{bad}"):
         text = words("compare", *scenario, f"-Lelection_ms={sides}")
         assert f"seed 1 With election_ms={bad}, {problem}" in text

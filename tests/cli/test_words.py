@@ -146,9 +146,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
             {"stable_ms": 5},
             id="sweep",
         ),
-        pytest.param(
-            partial(raftfast.run, n=5), {"stable_ms": 5, "crashes_per_month": 2}, id="run"
-        ),
+        pytest.param(partial(raftfast.run, n=5), {"stable_ms": 5}, id="run"),
         pytest.param(raftfast.trace, {"stable_ms": 5}, id="trace"),
         pytest.param(
             partial(raftfast.check, "paper", n=5, thresholds="mean<=5s"),

@@ -52,7 +52,6 @@ def test_writes_that_outlast_the_largest_timeouts_end_the_fit(write_ms, is_ranke
     [
         ({"event": [PAUSES], "stalls": (1, 100)}, "replaces the scenario's own stalls"),
         ({"event": [PAUSES | {"who": 1}]}, "events that are not repeated stalls"),
-        ({"latency_ms": {"lognormal": [2, 0.8]}}, "rare latency spikes"),
         ({"on": "followed"}, "although stop.on is"),
     ],
 )

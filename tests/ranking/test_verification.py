@@ -114,11 +114,11 @@ def test_a_strategy_that_reads_its_history_is_verified_for_a_stated_time(name):
     assert "not guaranteed" not in text
 
 
-def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():
+def test_a_confirming_run_that_is_cut_short_puts_the_rate_in_doubt_but_not_the_place():
     spiky = {"preset": "paper", "cluster.nodes": 3, "network.latency_ms": {"lognormal": [5, 1.2]}}
     board, text = ranked("uniform", scenario=spiky)
     assert board.standings[0].verdict == "passed"
-    assert "not guaranteed" in text and "1 needless election a month" not in text
+    assert text.count("latency spikes, which cannot rule out") == 1
 
 
 def test_a_timeout_below_the_usual_latency_is_not_blamed_on_spikes():

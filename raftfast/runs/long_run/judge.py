@@ -106,7 +106,9 @@ class ClusterJudge:
             leaderless = self.trials.leaderless(size)
         run = None
         if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX:
-            rate = self._settled(rate, size, limit)
+            is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
+            if not is_whole_sample:
+                rate = self._settled(rate, size, limit)
             if run := self._confirming_run(rate, limit, share):
                 rate = rate.with_run(run, limit)
         expectation = rate.added_to(self._expectation(size)) if times_failovers else None
@@ -161,7 +163,7 @@ class ClusterJudge:
     def _settled(self, rate: MonthlyRate, size: int, limit: float) -> MonthlyRate:
         """Enlarge a sample of this size until its rate is clearly on one side of the limit."""
         is_clear_breach = rate.value - limit > _CLEAR_MARGINS * (rate.value - rate.low)
-        if size >= EXACT or is_clear_breach:
+        if is_clear_breach:
             return rate
         # The interval of a small sample can be too narrow if the trials have left out most stalls.
         if self.trials.may_hide_elections(size):

@@ -53,7 +53,9 @@ def test_the_json_output_is_strict_and_equals_the_summary(arguments: tuple[str, 
     preset = Scenario.preset("paper" if "paper" in arguments else "default", overrides)
     scenario = preset if "paper" in arguments else Scenario.from_dict({}, overrides=overrides)
     trials = 1 if "1" in arguments else 300
-    assert _timeless(document) == _timeless(package.run(scenario, trials, 5).summary())
+    result = package.run(scenario, trials, 5)
+    assert (result.expectation is None) == (document["expectation"] is None)
+    assert _timeless(document) == _timeless(result.summary())
 
 
 def test_results_depend_on_the_seed_and_not_on_workers() -> None:

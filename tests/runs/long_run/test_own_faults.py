@@ -122,7 +122,8 @@ def test_run_and_compare_agree_on_a_strategy_with_memory():
     alone = report("run paper --strategy rotating-followers")["expectation"]
     _, side = report("compare paper uniform rotating-followers")["running"]
     assert alone["failover_p99_ms"] == side["failover_p99_ms"]
-    assert raftfast.run("paper", 10, strategy="rotating-followers").expectation is None
+    in_python = raftfast.run("paper", 10, strategy="rotating-followers").expectation
+    assert in_python.failover_p99_ms == alone["failover_p99_ms"]
 
 
 @pytest.mark.slow

@@ -74,4 +74,4 @@ def test_the_price_is_near_the_fraction_of_events_that_are_simulated(name, keys)
     worker = Worker(SteadyTrials(cluster).config, engine.name())
     _, events = worker.run(1, 0, 1)
     simulated = 1 - worker.ensemble.heartbeat_skipping.events / events
-    assert 1 / 3 < event_cost(cluster) / (simulated + 1 / 128) < 3
+    assert 1 / 3 < event_cost(cluster) / (simulated + 1 / 1024) < 3

@@ -107,7 +107,8 @@ def test_compare_measures_repeated_stalls_or_says_that_its_trials_omit_them():
     scenario = raftfast.Scenario.of("paper", nodes=3, event=[HOURLY])
     Path("cluster.toml").write_text(scenario.to_toml())
     variants = "cluster.toml -L election=150..300,500..1000 -n 100"
-    assert OMITS_STALLS in printed(f"compare {variants} -p on=committed")
+    assert OMITS_STALLS in printed(f"compare {variants} -p on=followed")
+    assert "needless elections" in printed(f"compare {variants} -p on=committed")
     printed(f"sweep {variants} -L nodes=3,5 -o a.db")
     assert f"{OMITS_STALLS}; `raftfast top` counts them" in printed("compare a.db --by election")
     with raftfast.SweepResult.open("a.db") as stored:

@@ -52,6 +52,7 @@ def test_a_resumed_sweep_keeps_its_kind(first, second):
 
 
 @pytest.mark.usefixtures("cold_starts")
+@pytest.mark.follows("to time leader crashes, choose another file with -o")
 def test_a_file_never_mixes_two_kinds():
     other = command("sweep", "plain.toml", "-o", "a.db", "-p", "kind=leader-crash", cwd=".")
     assert other.returncode == 2 and "scenario.kind" in other.stderr

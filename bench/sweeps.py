@@ -40,7 +40,7 @@ def main() -> None:
         f"| {size} | time per point | serial fraction |",
         "| --- | --: | --: |",
     ]
-    # With one worker, the main process would also run the stability checks.
+    # With one worker, the main process would also measure the running clusters.
     command = [argument.replace("--jobs=1", "--jobs=2") for argument in SWEEP]
     kinds = {}
     for name, tables in sweeps(options.points).items():

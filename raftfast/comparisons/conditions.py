@@ -87,5 +87,6 @@ def joined_conditions(by_condition: Mapping[str, Compared]) -> Compared:
         crashes_per_month=priced.crashes_per_month,
         labels=dict(chain(*((part.labels or {}).items() for part in parts))),
         _not_measured=dict(chain(*(part._not_measured.items() for part in parts))),
+        _open_runs=dict(chain(*(part._open_runs.items() for part in parts))),
         _by_condition=by_condition,
     )

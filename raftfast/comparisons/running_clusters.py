@@ -57,12 +57,12 @@ def with_running_clusters(
                 finished[name] = cluster
     except KeyboardInterrupt:
         if finished:
-            compared = _with_prices(compared, scenarios, faults, finished)
+            compared = with_prices(compared, scenarios, faults, finished)
         raise ComparisonInterrupted(compared) from None
-    return _with_prices(compared, scenarios, faults, finished)
+    return with_prices(compared, scenarios, faults, finished)
 
 
-def _with_prices(
+def with_prices(
     compared: Compared,
     scenarios: Mapping[str, Scenario],
     faults: Faults,
@@ -74,16 +74,16 @@ def _with_prices(
     reasons |= {name: _NOT_FINISHED for name in scenarios if name not in finished}
     stalling = [name for name in scenarios if has_stalls(scenarios[name])]
     without_stalls = []
-    upper_bounds = []
+    unbeatable = []
     if faults.stalls == "own" and 0 < len(stalling) < len(scenarios):
         without_stalls = [name for name in scenarios if name not in stalling]
-        upper_bounds = stalling  # A side without stalls would beat them unfairly.
+        unbeatable = stalling  # A side without stalls would beat them unfairly.
     crashes_per_month = faults.crashes_per_month
     if crashes_per_month is None:
         crashes_per_month = common_crashes(scenarios.values())
     return replace(
         compared,
-        prices=to_prices(clusters, upper_bounds),
+        prices=to_prices(clusters, unbeatable),
         stalls=faults.stalls,
         crashes_per_month=crashes_per_month,
         _trials_lead=not faults.leads,

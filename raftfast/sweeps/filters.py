@@ -40,7 +40,7 @@ class Condition:
         column: The full name of the column.
         sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
         operand: The number to compare with, or a set of values if `sign` is "=", "==" or "!=".
-        verdicts: Whether each point passes, for the points whose stored values cannot decide that.
+        verdicts: For a filter on a stall metric, whether each point passes. Other points fail.
     """
 
     text: str

@@ -11,7 +11,6 @@ import pytest
 import raftfast
 from raftfast.scenarios import preset
 from raftfast.scenarios.faults import builtin
-from raftfast.sweeps import stall_metrics
 from tests.support.command import raftfast as run_cli
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -97,16 +96,15 @@ def test_the_best_point_of_each_condition_meets_the_limit(etcd):
 
 
 @pytest.mark.slow
-def test_a_row_shows_the_rate_that_let_it_pass(monkeypatch):
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 1)
-    vary = {"election.low": [375, 420, 450, 525], "latency": [1, 5, 20]}
+def test_a_row_shows_the_rate_that_let_it_pass():
+    vary = {"election.low": [375, 420, 450, 525], "latency": [1, 3, 5, 10, 20, 25]}
     stalls = 4, {"p50": 60, "p99": 400, "max": 900}
     with raftfast.sweep(vary=vary, trials=20, stalls=stalls, election="300..600") as points:
         rough = points["rough"].astype(bool)
         # The rough value cannot decide this limit, and the precise value probably meets it.
         limit = 0.999 * float(points["needless_per_month.high"][rough][0])
         where = f"needless_per_month<={limit}"
-        rows = points.top(count=12, where=where, per="latency")
+        rows = points.top("failover_ms", count=24, where=where)
         stored = dict(zip(points["point"], points["needless_per_month"], strict=True))
     assert all(row["needless_per_month"] <= limit for row in rows)
     assert any(row["needless_per_month"] != stored[row["point"]] for row in rows)

@@ -12,9 +12,9 @@ from raftfast.comparisons.simulations.sweep_points import averages
 from raftfast.output.pages import notebook
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.faults import builtin
-from raftfast.sweeps.analysis.best_points import best_points
 from tests.output.content import assert_says
 from tests.support.command import raftfast as command
+from tests.support.rankings import best_points
 
 METRICS = [x for x in names() if x.endswith(".mean") or x.startswith("rate.")]
 REGRESSIONS = [

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import itertools
-import math
 import random
 from types import SimpleNamespace
 
 import pytest
 
-from raftfast.cli.commands.sweep_progress import _Forecast
-from raftfast.cli.progress import Reporter
 from raftfast.runs import trial_time
 from raftfast.runs.trial_time import Timing
 from raftfast.sweeps import estimate
-from raftfast.sweeps.session import SweepProgress
 from raftfast.sweeps.specs.spec import Spec
 
 AXES = {
@@ -126,37 +122,18 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
     assert timing == (550, pytest.approx(5.5))
 
 
-@pytest.mark.parametrize(
-    ("workers", "is_rough", "seconds"),
-    [(1, False, 4 * 2), (2, False, 2 * 2), (16, False, 2), (1, True, 1.75 * 4 * 2)],
-)
-def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, is_rough, seconds):
+@pytest.mark.parametrize(("workers", "seconds"), [(1, 4 * 2), (2, 2 * 2), (16, 2)])
+def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
     timed = []
     monkeypatch.setattr(
-        "raftfast.sweeps.stall_metrics.measure_stalls", lambda *x, **_: timed.append(x[2])
+        "raftfast.sweeps.stall_metrics.measure_point", lambda *x, **_: timed.append(x[2])
     )
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})
-    work = estimate.StallWork({}, range(12), is_rough)
+    work = estimate.StallWork({}, range(12))
     assert estimate.stall_time(spec, work, workers) == (seconds, True)
     assert len(set(timed)) == 2
-
-
-def test_the_time_left_for_the_stalls_includes_the_precise_estimates(capsys):
-    now = [0.0]
-    reporter = Reporter(1000, clock=lambda: now[0])
-    time_left = SimpleNamespace(seconds=lambda *_: 0.0, relative_cost=lambda _: 1.0)
-    forecast = _Forecast(reporter, time_left, 1, math.inf, contenders_share=0.5)
-    forecast(SweepProgress(100, 0, 0, 0, 1000))
-    now[0] = 10
-    forecast(SweepProgress(100, 50, 0, 500, 500))
-    forecast(SweepProgress(100, 100, 0, 1000, stalled=(0, 100)))
-    now[0] = 20
-    forecast(SweepProgress(100, 100, 0, 1000, stalled=(50, 100)))
-    trials, stalls = capsys.readouterr().err.splitlines()
-    assert trials.endswith(", 10 s left")
-    assert stalls.endswith(", 20 s left")
 
 
 def test_a_forecast_holds_up_the_sweep_only_briefly(monkeypatch):

@@ -10,8 +10,9 @@ import raftfast
 from raftfast._util import processes
 from raftfast.sweeps import point_batches, stall_metrics
 from raftfast.sweeps.point_batches import PointBatches, run_first_points
-from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, MetaTable
+from raftfast.sweeps.storage.meta_table import MetaTable
 from tests.conftest import HAS_COMPILED
+from tests.support.invented_sweeps import script_stall_metrics
 
 POINTS = 60  # A sweep of this size has rough stall metrics.
 TABLES = {"trials": 1, "sweep": {"network.latency_ms": [1 + k / 10 for k in range(POINTS)]}}
@@ -51,13 +52,16 @@ def failures(monkeypatch, clock):
     """The error or the message with which a point fails. Other points measure their own number."""
     failures = {}
 
-    def measure(options, spec, point, **_):
+    def value_of(point):
         failure = failures.get(point)
         if isinstance(failure, BaseException):
             raise failure
-        return failure or [float(point)] * len(STALL_COLUMNS)
+        return failure or float(point)
 
-    monkeypatch.setattr(stall_metrics, "measure_stalls", measure)
+    script_stall_metrics(monkeypatch, value_of)
+    # As on Dask, the sweep itself measures all points.
+    monkeypatch.setattr("raftfast.sweeps.session.measures_all_points", lambda *_, **__: True)
+    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
     return failures
 
 
@@ -136,12 +140,11 @@ def timeout_ms(low_ms, high_ms, u):
 
 
 @pytest.mark.slow
-def test_only_the_points_without_code_share_batches(failures, transactions):
+def test_points_with_code_are_stored_one_by_one(failures, transactions):
     vary = {**TABLES["sweep"], "strategy": [timeout_ms, "slots"]}
     with raftfast.sweep(vary=vary, trials=1, stalls=STALLS, jobs=1, executor="threads") as swept:
-        rough = swept._store.meta.rough_metrics()
-        assert [swept.scenario(point).timeouts.strategy for point in rough] == ["slots"] * POINTS
-    assert sorted(len(points) for points in transactions) == [1] * POINTS + [15] * 4
+        assert swept["rough"].all()
+    assert transactions == [[point] for point in range(2 * POINTS)]
 
 
 @pytest.mark.slow
@@ -179,7 +182,7 @@ def test_all_executors_finish_the_batches_that_run_out_of_time(monkeypatch, exec
         pytest.importorskip("distributed")
 
     def rough_metrics(**options):
-        with raftfast.sweep(TABLES, stalls=STALLS, **options) as swept:
+        with raftfast.sweep(TABLES, stalls=STALLS, shard=(1, 1), **options) as swept:
             return swept._store.meta.rough_metrics()
 
     def run_two_points(work, spec, batch):

@@ -5,9 +5,9 @@ import io
 import pytest
 
 import raftfast
-from raftfast.sweeps import stall_metrics
 from raftfast.sweeps.analysis.verification import cluster_runs
 from raftfast.sweeps.export import export
+from raftfast.sweeps.point_judge import PointJudge
 from raftfast.sweeps.points import Runner
 from raftfast.sweeps.specs.point_scenarios import PointScenarios
 from raftfast.sweeps.stalling_clusters import EqualClusters
@@ -51,9 +51,9 @@ def test_equal_clusters_share_the_stall_metrics_that_each_has_alone(monkeypatch,
             return [*points.rows(["needless_per_month", "failover_ms"])]
 
     alone = rates([1000]) + rates([1050]) + rates([1500])
-    measured = recorded(monkeypatch, stall_metrics, "measure_stalls")
+    measured = recorded(monkeypatch, PointJudge, "_measure")
     assert rates([1000, 1050, 1500]) == alone
-    assert len(measured) == 2
+    assert len({scenario for _, scenario, *_ in measured}) == 2
 
 
 @pytest.mark.slow
@@ -63,8 +63,7 @@ def test_a_recommendation_checks_no_cluster_twice(monkeypatch, stalls):
     spec = etcd(range(500, 1100, 10), latency=[1, 150])
     with raftfast.sweep(spec, stalls=stalls, **ONE) as points:
         points.recommend()
-    long_runs = {"_short_check", "_precise_json"}
-    tasks = [task for _, task in calls if task.function.__name__ in long_runs]
+    tasks = [task for _, task in calls if task.function is PointJudge.measure]
     distinct = {(task.function, spec.simulated(task.point), task.arguments) for task in tasks}
     assert len(tasks) == len(distinct) > 2
 

@@ -17,6 +17,7 @@ from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, PointRow
 from raftfast.sweeps.analysis.bins import is_logarithmic
+from raftfast.sweeps.analysis.decision.configurations import is_condition
 from raftfast.sweeps.analysis.regions import Region
 from raftfast.sweeps.analysis.selection import inapplicable_mask
 from raftfast.sweeps.results import SweepResult
@@ -134,9 +135,16 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, caption: Caption) ->
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     for name in names:
         chosen &= ~inapplicable_mask(result, name)
-    x, y = (result[name][chosen] * _factor(name) for name in names)
+    points = result["point"][chosen].astype(int).tolist()
+    seconds = {
+        point: other for group in ranking.groups for point, other in group.second_points.items()
+    }
+    second_places = result["point"].searchsorted([seconds.get(point, point) for point in points])
+    x = result[ranking.by][chosen] * _factor(ranking.by)
+    y = result[ranking.frontier][second_places] * _factor(ranking.frontier)
     if x.size > len(ranking.rows):
-        caption = caption.with_legend("grey: nearby dominated points")
+        noun = "configurations" if ranking.has_configurations else "points"
+        caption = caption.with_legend(f"grey: nearby dominated {noun}")
     figure = caption.new_figure()
     groups = [group for group in ranking.groups if group.rows]
     labels = [series_name(result.spec, ranking.by, ranking.where)]
@@ -148,6 +156,8 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, caption: Caption) ->
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
     rows = ranking.rows
     keys = ranking.settings
+    if ranking.has_configurations:
+        keys = [key for key in keys if not is_condition(key)]
     if len(rows) > 1:
         keys = _telling_keys(rows, keys, names)
         _zoom(axes, *(_numbers(rows, name) for name in names))

@@ -1,4 +1,11 @@
-"""The limit on needless elections. It stands alone so that reading results loads no simulator."""
+"""The limits on a running cluster. They stand alone so that reading results loads no simulator."""
 
 NEEDLESS_MAX = 1.0
 """The maximum number of needless elections per month in a stable cluster."""
+LOST_LEASES_PER_MONTH = 1 / 12
+_LOST_LEASES_MARGIN = 1.2  # This allows for random variation.
+
+
+def lost_leases_max(current_per_month: float) -> float:
+    """Return how many leases clients may lose in a month: about one more a year than today."""
+    return _LOST_LEASES_MARGIN * current_per_month + LOST_LEASES_PER_MONTH

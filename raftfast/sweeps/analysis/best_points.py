@@ -11,34 +11,32 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from raftfast._util.arguments import caller_origin
-from raftfast._util.error_messages import Origin, hint, reject_arguments
-from raftfast._util.type_aliases import Progress
+from raftfast._util.error_messages import Origin, reject_arguments
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
 from raftfast.scenarios.keys.range_parts import PART_KEYS
-from raftfast.scenarios.keys.short_keys import resolve_key
 from raftfast.statistics.intervals import trials_for
 from raftfast.statistics.metric import Metric, full_metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.filters import Condition
-from raftfast.sweeps.storage.point_table import DERIVED, NAME, ROUGH
+from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
+from raftfast.sweeps.storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
+from .decision.configurations import ENVIRONMENT, condition_keys, has_mixed_sample
 from .needless_limit import default_constraints
+from .readings import NoSettingsError, Question
 from .regions import Region, best_bins, safest
-from .selection import inapplicable_mask, numeric_column, ranked
+from .selection import default_sort_column, inapplicable_mask, numeric_column, ranked, swept_key
 
-ENVIRONMENT = ("network.", "node.", "scenario.", "under")
-"""The prefixes of keys that describe what happens to a cluster, not how it is configured.
-
-The key "under" names a built-in fault, such as rolling-restart.
-"""
+if TYPE_CHECKING:
+    from .recommendation import SweepRecommendation
 
 _EXTRA_COLUMNS = (
     "mean",
@@ -93,6 +91,9 @@ class Group:
         rows: The result rows of the points that were chosen for display.
         alternatives: The number of other points whose interval overlaps the best point's interval.
         region: The best ranges of the keys in `BestPoints.regions`.
+        recommendation: The group's own recommendation, if it has one.
+        second_points: On a frontier of configurations, the point from which each of `points` takes
+            its second column.
     """
 
     values: Mapping[str, Any]
@@ -100,6 +101,8 @@ class Group:
     rows: Sequence[PointRow] = ()
     alternatives: int = 0
     region: Region | None = None
+    recommendation: SweepRecommendation | None = None
+    second_points: Mapping[int, int] = field(default_factory=dict)
 
 
 _PlacedGroups = Iterable[tuple[Group, NDArray[np.intp]]]
@@ -147,6 +150,8 @@ class BestPoints:
     """The columns that the filters name."""
     worst: bool = False
     """Whether the order is reversed, so that the worst point comes first."""
+    has_configurations: bool = False
+    """Whether each row stands for a configuration in its worst condition."""
     is_named: bool = False
     """Whether the user named the additional columns, for which a table may exceed its width."""
 
@@ -206,10 +211,6 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
-                # ROUGH flags results from a small sample. The newest columns come last, so that the
-                # others keep their positions.
-                if ROUGH in record:
-                    record[ROUGH] = record.pop(ROUGH)
                 if RECOMMENDED in row:
                     record[RECOMMENDED] = row[RECOMMENDED]
                 records.append(record)
@@ -238,32 +239,49 @@ class BestPoints:
         return [key for key in keys if len({str(row[key]) for row in self.rows}) > 1]
 
 
-class _Query:
-    """How the points are sorted, grouped and filtered, with the full names of the columns."""
+class Query:
+    """How the points are sorted, grouped and filtered, with the full names of the columns.
+
+    Attributes:
+        question: The question for each group's recommendation, or None to rank single points.
+        conditions: The keys over which a frontier takes each configuration's worst values.
+    """
 
     def __init__(
         self,
         result: SweepColumns,
-        by: str | None,
-        largest: bool | None,
-        where: Sequence[str],
-        per: Sequence[str],
-        frontier: str | None,
-        worst: bool,
+        by: str | None = None,
+        count: int | None = None,
+        largest: bool | None = None,
+        more: Sequence[str] | None = None,
+        where: Sequence[str] = (),
+        *,
+        per: Sequence[str] = (),
+        frontier: str | None = None,
+        worst: bool = False,
     ) -> None:
+        """The arguments are those of `raftfast top`. `more` are further columns to display."""
+        # DERIVED are the ranges of timeouts and their parts, which are columns even if not swept.
+        self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
+        self.seeks_best_per_group = bool(self.per) and frontier is None and not worst
+        self.question = None
+        if self.seeks_best_per_group:
+            self.question = _group_question(result, by, where, largest, self.per)
+        by = self.question.by if self.question else by
         self.by = result.sort_column(by or default_sort_column(result))
+        self.count = count or _default_count(self.per, frontier)
+        self.more = more
+        self.worst = worst
         self.largest = Metric.of(self.by).is_better_if_larger if largest is None else largest
         if worst:
             reject_arguments("applies only to the best points", frontier=frontier)
             self.largest = not self.largest
-        # DERIVED are the ranges of timeouts and their parts, which are columns even if not swept.
-        self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
         self.frontier = None if frontier is None else _second_column(result, frontier, self.by)
         self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
+        self.conditions = _frontier_conditions(result, self) if self.frontier else []
 
         # A filter either selects points by a key, or is a constraint on their results.
         self.where = list(where)
-        self.seeks_best_per_group = bool(self.per) and frontier is None and not worst
         if self.seeks_best_per_group:  # Otherwise, the shortest timeout would nearly always win.
             named = [row_filter.column for row_filter in result.conditions(where)]
             self.where += default_constraints(result, [self.by, *named])
@@ -272,70 +290,81 @@ class _Query:
         self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
         self.has_constraints = len(self.key_filters) < len(filters)
         self.filtered_columns = [row_filter.column for row_filter in filters]
-        # A default constraint must not move its column, because scripts may count the columns.
-        self.users_columns = [row_filter.column for row_filter in result.conditions(where)]
+        columns = self.sort_columns + self.filtered_columns
+        columns += [result.column(name) for name in more or ()]
+        warn_of_inapplicable_metrics(dict.fromkeys(columns), result.spec.kinds)
+
+
+def _group_question(
+    result: SweepColumns, by: str | None, where: Sequence[str], largest: bool | None, per: list[str]
+) -> Question | None:
+    with suppress(NoSettingsError):  # The column may be a key, or the sample may be mixed.
+        question = Question(result, by, where, over=None, largest=largest)
+        if not set(question.choices) <= set(per):
+            return question
+    return None
+
+
+def _frontier_conditions(result: SweepColumns, query: Query) -> list[str]:
+    if has_mixed_sample(result.spec, None):
+        return []
+    conditions = condition_keys(result.spec, None)
+    has_choices = len(conditions) < len(result.spec.keys)
+    is_trade_off = not set(conditions).isdisjoint(query.sort_columns)
+    return (
+        conditions if has_choices and not is_trade_off and set(conditions) - set(query.per) else []
+    )
 
 
 class _Layout:
     """The columns that a table shows beside the columns that it is sorted by."""
 
-    def __init__(self, result: SweepColumns, query: _Query, more: Sequence[str] | None) -> None:
+    def __init__(self, result: SweepColumns, query: Query) -> None:
         self.keys = list(dict.fromkeys([*query.per, *result.keys_swept]))
         # If a part of a range is swept, such as its lower end, the whole range is shown, too.
         swept_parts = [key for key in self.keys if key in PART_KEYS]
         self.ranges = list(dict.fromkeys(map(_whole_key, swept_parts)))
         already_shown = ("point", *query.sort_columns, *self.keys, *self.ranges)
-        extra = _extra_columns(result, more, query.users_columns)
+        extra = _extra_columns(result, query)
         self.extra = [name for name in extra if name not in already_shown]
 
 
-def best_points(
-    result: SweepColumns,
-    by: str | None = None,
-    count: int | None = None,
-    largest: bool | None = None,
-    more: Sequence[str] | None = None,
-    where: Sequence[str] = (),
-    *,
-    per: Sequence[str] = (),
-    frontier: str | None = None,
-    worst: bool = False,
-    progress: Progress | None = None,
-) -> BestPoints:
-    """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
-
-    `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
-    and otherwise ten. `more` are further columns to display. `progress` counts the simulations that
-    decide a filter on rough stall metrics.
-    """
-    query = _Query(result, by, largest, where, per, frontier, worst)
-    _warn_of_inapplicable_columns(result, query, more or ())
-    layout = _Layout(result, query, more)
-    count = count or _default_count(query.per, query.frontier)
+def best_points(result: SweepColumns, query: Query) -> BestPoints:
+    """Rank the points of a sweep, or its configurations, as `raftfast top` does."""
+    layout = _Layout(result, query)
     where = query.where
-    filters = result._filters(where, progress)  # `ranked` reuses the values that this simulates.
-
     with result.unchanging():
-        _load_columns(result, query)
-        points = ranked(result, query.by, largest=query.largest, where=where)
+        has_ranges = query.seeks_best_per_group and _sampled_choices(result, query.per)
+        points = []
+        if query.question is None or has_ranges:
+            _load_columns(result, query)
+            points = ranked(result, query.by, largest=query.largest, where=where)
         groups, places = _groups(result, points, query.per, query.key_filters)
-        region_keys = []
-        if query.seeks_best_per_group:
-            region_keys = _add_regions(result, query, groups, places, points)
+        region_keys = _add_regions(result, query, groups, places, points) if has_ranges else []
+        measured: dict[int, dict[str, Any]] = {}
+        if query.question is not None:
+            measured = _recommend(result, query, groups, places)
+        elif query.seeks_best_per_group:
             _add_alternatives(result, groups, query.by)
 
         candidates = [group.points for group in groups]
         if query.frontier is not None:
-            candidates = _frontiers(
-                result, candidates, query.by, query.frontier, largest=query.largest
-            )
-        displayed = [best_first[:count] for best_first in candidates]
+            candidates = _frontiers(result, query, groups, places)
+        displayed = [best_first[: query.count] for best_first in candidates]
         rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
         without_election = len(result.without_election(query.by))
+        if query.question is None:
+            measured = _deciding_values(result, where, list(rows))
 
-    _show_deciding_values(result, filters, rows)
+    for point, cells in measured.items():
+        rows[point].update((name, cell) for name, cell in cells.items() if name in rows[point])
     for group, group_points in zip(groups, displayed, strict=True):
         group.rows = [rows[point] for point in group_points]
+        if query.frontier is not None and group.second_points:
+            sources = [group.second_points[point] for point in group_points]
+            seconds = result.rows_of(sources, [query.frontier])
+            for point, second in zip(group_points, seconds, strict=True):
+                rows[point][query.frontier] = second[query.frontier]
     has_regions = any(group.region for group in groups)
     return BestPoints(
         by=query.by,
@@ -353,8 +382,9 @@ def best_points(
         regions=region_keys if has_regions else (),
         trials_needed=_trials_needed(result, where),
         filtered=query.filtered_columns,
-        worst=worst,
-        is_named=bool(more),
+        worst=query.worst,
+        has_configurations=query.question is not None or bool(query.conditions),
+        is_named=bool(query.more),
     )
 
 
@@ -368,13 +398,38 @@ def led_by(result: SweepColumns, ranking: BestPoints, recommended: Collection[in
     return replace(ranking, groups=[replace(group, points=points, rows=marked)])
 
 
-def _show_deciding_values(
-    result: SweepColumns, filters: Sequence[Condition], rows: Mapping[int, dict[str, Any]]
-) -> None:
-    """Replace each rough value that left a filter open by the precise value that decided it."""
-    for row_filter in filters:
-        for point in rows.keys() & (row_filter.verdicts or {}).keys():
-            rows[point].update(result._precise.cells(point, row_filter.column))
+def _recommend(
+    result: SweepColumns, query: Query, groups: Sequence[Group], places: Sequence[NDArray[np.intp]]
+) -> dict[int, dict[str, Any]]:
+    """Give each group its recommendation. Return the measured stall metrics, by point."""
+    from .group_rankings import recommend_in_groups  # It loads the simulator.
+
+    assert query.question is not None
+    measured: dict[int, dict[str, Any]] = {}
+    found = recommend_in_groups(result, query.question, places, query.count)
+    for group, (points, cells, recommendation) in zip(groups, found, strict=True):
+        group.points = points
+        group.recommendation = recommendation
+        measured |= cells
+        if group.recommendation:
+            group.alternatives = len(group.recommendation.decision.tied)
+    return measured
+
+
+def _deciding_values(
+    result: SweepColumns, where: Sequence[str], points: Sequence[int]
+) -> dict[int, dict[str, Any]]:
+    """Return the precise values that have decided a filter which a rough value left open."""
+    cells: dict[int, dict[str, Any]] = {}
+    for row_filter in result.conditions(where):
+        if row_filter.column not in STALL_COLUMNS:
+            continue
+        metric = Metric.of(row_filter.column).column
+        for point, values in result._measurements.deciding_values(row_filter, points).items():
+            for name, value in zip(STALL_COLUMNS, values, strict=True):
+                if Metric.of(name).column == metric:
+                    cells.setdefault(point, {})[name] = value
+    return cells
 
 
 def _whole_key(key: str) -> str:
@@ -384,38 +439,25 @@ def _whole_key(key: str) -> str:
     return range_key
 
 
-def _load_columns(result: SweepColumns, query: _Query) -> None:
+def _load_columns(result: SweepColumns, query: Query) -> None:
     """Fill the table's cache in one pass, including the intervals that a recommendation needs."""
-    judged = [query.by, *query.filtered_columns]
+    judged = [name for name in (query.by, *query.filtered_columns) if name not in STALL_COLUMNS]
     intervals = [end for name in judged for end in result.interval_of(name)]
-    result.table.columns([query.by, *query.per, *query.filtered_columns], also=intervals)
+    result.table.columns([*judged, *query.per], also=intervals)
 
 
-def _warn_of_inapplicable_columns(
-    result: SweepColumns, query: _Query, requested: Sequence[str]
-) -> None:
-    columns = query.sort_columns + query.filtered_columns
-    columns += [result.column(name) for name in requested]
-    warn_of_inapplicable_metrics(dict.fromkeys(columns), result.spec.kinds)
-
-
-def default_sort_column(result: SweepColumns) -> str:
-    statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
-    return f"{result.main_time}.{statistic}"
-
-
-def _extra_columns(
-    result: SweepColumns, requested: Sequence[str] | None, filtered: Sequence[str]
-) -> list[str]:
-    if requested is not None:
-        names = requested
-    elif result.table.added:  # These columns are the stall metrics.
-        names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
-    else:
-        names = [*filtered, *_default_columns(result.main_time)]
+def _extra_columns(result: SweepColumns, query: Query) -> list[str]:
+    names = query.more
+    if names is None and result.table.added:
+        # A recommendation judges by a failover time, but the trials' own time stays in the table.
+        names = [*query.filtered_columns, *_EXTRA_COLUMNS_WITH_STALLS, default_sort_column(result)]
+    elif names is None:
+        names = [*query.filtered_columns, *_default_columns(result.main_time)]
     columns = list(dict.fromkeys(result.column(name) for name in names))
-    # If some points' stalls were simulated with a small sample, `flagged` has a column for that.
-    return columns + [name for name in result.table.flagged if name not in columns]
+    shows_stalls = not set(STALL_COLUMNS).isdisjoint([*columns, *query.sort_columns])
+    if result.table.stalls.are_exported or shows_stalls:
+        columns += [name for name in result.table.flagged if name not in columns]
+    return columns
 
 
 def _default_columns(primary_metric: str) -> list[str]:
@@ -430,7 +472,7 @@ def _default_count(per: Sequence[str], frontier: str | None) -> int:
 
 
 def _rows_with_bounds(
-    result: SweepColumns, query: _Query, layout: _Layout, points: Sequence[int]
+    result: SweepColumns, query: Query, layout: _Layout, points: Sequence[int]
 ) -> dict[int, dict[str, Any]]:
     """Return each point's row, with its name and the lower bounds of its unknown results."""
     needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
@@ -468,15 +510,13 @@ def _displayed_keys(
 
 def _add_regions(
     result: SweepColumns,
-    query: _Query,
+    query: Query,
     groups: Sequence[Group],
     places: Sequence[NDArray[np.intp]],
     qualified: Sequence[int],
 ) -> list[str]:
     """Give each group its best ranges of the sampled keys, and return these keys."""
     keys = _sampled_choices(result, query.per)
-    if not keys:
-        return []
     meaningful = _meaningful_places(result, places, [query.by, *query.filtered_columns])
     placed = zip(groups, meaningful, strict=True)
     if query.has_constraints:
@@ -536,16 +576,6 @@ def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
         return 0
     needed = trials_for(min(upper_bounds))
     return needed if needed > result.spec.trials else 0
-
-
-def swept_key(result: SweepColumns, key: str, option: str, others: Sequence[str] = ()) -> str:
-    """Return the full name of a swept key or of one of the `others`, or raise InputError."""
-    keys = result.keys_swept
-    key = resolve_key(key, keys) or resolve_key(key, others) or key
-    if key not in keys and key not in others:
-        remedy = hint(key, keys, f"the sweep varies {', '.join(keys)}")
-        raise caller_origin(option).wrong(key, f"not a swept key; {remedy}")
-    return key
 
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:
@@ -643,16 +673,21 @@ def _add_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) ->
 
 
 def _frontiers(
-    result: SweepColumns, groups: Sequence[list[int]], by: str, second: str, *, largest: bool
+    result: SweepColumns, query: Query, groups: Sequence[Group], places: Sequence[NDArray[np.intp]]
 ) -> list[list[int]]:
-    """Return the points of each group that are not dominated in two columns, sorted by `by`.
+    """Return the points of each group that are not dominated in two columns, sorted by the first.
 
     A point dominates another point if it is better in one column and at least as good in the other
-    column. Points with a missing value, and points whose trials are all censored, are omitted.
+    column. Points with a missing value, and points whose trials are all censored, are omitted. If
+    conditions vary, a group's points are first reduced to the worst point of each configuration.
     """
+    from .group_rankings import worst_points
+
+    assert query.frontier is not None
+    by, second = query.by, query.frontier
     finished = result["point"]
     # Choose the signs so that smaller is better in both coordinates.
-    x_sign = -1 if largest else 1
+    x_sign = -1 if query.largest else 1
     y_sign = -1 if Metric.of(second).is_better_if_larger else 1
     xs = numeric_column(result, by) * x_sign
     ys = numeric_column(result, second, "frontier") * y_sign
@@ -660,9 +695,17 @@ def _frontiers(
     ys[np.isin(finished, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []
-    for points in groups:
-        places = finished.searchsorted(points)
-        located = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
+    for number, group in enumerate(groups):
+        points = seconds = np.array(group.points, dtype=np.int64)
+        if query.conditions:
+            considered = places[number] if places else _meeting(result, query.key_filters)
+            passing_xs = np.where(np.isin(finished, points), xs, np.nan)
+            points, seconds = worst_points(result, query.conditions, considered, [passing_xs, ys])
+            group.points = points.tolist()
+            group.second_points = dict(zip(group.points, seconds.tolist(), strict=True))
+        group_xs = xs[finished.searchsorted(points)].tolist()
+        group_ys = ys[finished.searchsorted(seconds)].tolist()
+        located = zip(group_xs, group_ys, points.tolist(), strict=True)
         candidates = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
         last_x = last_y = math.inf
         non_dominated = []
@@ -672,3 +715,8 @@ def _frontiers(
                 non_dominated.append(point)
         frontiers.append(non_dominated)
     return frontiers
+
+
+def _meeting(result: SweepColumns, key_filters: Sequence[Condition]) -> NDArray[np.intp]:
+    meets, _ = result.table.meet(key_filters)
+    return np.flatnonzero(meets)

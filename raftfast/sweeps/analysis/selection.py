@@ -9,9 +9,12 @@ from itertools import compress
 import numpy as np
 from numpy.typing import NDArray
 
+from raftfast._util.arguments import caller_origin
 from raftfast._util.array_types import Bools, Floats
+from raftfast._util.error_messages import hint
 from raftfast.errors import InputError
 from raftfast.runs.inapplicable_metrics import inapplicability
+from raftfast.scenarios.keys.short_keys import resolve_key
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.specs.axes import BASE_KEYS
@@ -121,3 +124,18 @@ class GridColumn:
         spread = np.full((3, total), np.nan)
         spread[:, places[points[meets]]] = np.array(columns)[:, meets]
         return cls(spread[0], spread[1], spread[2], numbers, points_in_order)
+
+
+def default_sort_column(result: SweepColumns) -> str:
+    statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
+    return f"{result.main_time}.{statistic}"
+
+
+def swept_key(result: SweepColumns, key: str, option: str, others: Sequence[str] = ()) -> str:
+    """Return the full name of a swept key or of one of the `others`, or raise InputError."""
+    keys = result.keys_swept
+    key = resolve_key(key, keys) or resolve_key(key, others) or key
+    if key not in keys and key not in others:
+        remedy = hint(key, keys, f"the sweep varies {', '.join(keys)}")
+        raise caller_origin(option).wrong(key, f"not a swept key; {remedy}")
+    return key

@@ -23,6 +23,11 @@ class SweepFile:
         return self._store.path
 
     @property
+    def fingerprint(self) -> str:
+        """The hash of the sweep's definition."""
+        return self._store.meta.definition()["fingerprint"]
+
+    @property
     def failures(self) -> dict[int, str]:
         """The error message of each failed point, keyed by point number."""
         return self._store.failures()
@@ -56,14 +61,18 @@ class SweepFile:
         """Return whether these options describe the same stalls and crashes as the stored ones."""
         return self._store.meta.has_stalls(options)
 
-    def rough_stall_metrics(self) -> dict[int, list[float]]:
-        """Return the stall metrics that come from small samples, by point."""
-        return self._store.meta.rough_metrics()
-
     def keep_precise_stall_metrics(self, values_by_point: Mapping[int, Sequence[float]]) -> None:
         """Store the values that replace rough ones in the rows, if the file can be written."""
         if values_by_point != self._store.meta.precise_metrics():
             self._store.meta.keep_precise_metrics(values_by_point)
+
+    def measurements(self) -> str:
+        """Return the measurements of running clusters that earlier queries have stored, or ""."""
+        return self._store.meta.measurements()
+
+    def keep_measurements(self, text: str) -> None:
+        """Replace the `measurements`, if the file can be written."""
+        self._store.meta.keep_measurements(text)
 
     def stall_problems(self) -> dict[int, str]:
         """Return the reason for each point that cannot be simulated with the stalls."""

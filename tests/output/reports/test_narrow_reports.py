@@ -14,10 +14,9 @@ from raftfast.output.formats import md, table
 from raftfast.output.pages.html import fragment
 from raftfast.output.pages.notebook import report
 from raftfast.output.reports.document import Hint, Listing, Medium, Table
-from raftfast.output.reports.sweep.best_points import BestPointsReport
 from raftfast.output.reports.sweep.report import SweepReport
-from raftfast.sweeps.analysis.best_points import best_points
 from tests.support.examples import examples
+from tests.support.rankings import points_report
 
 AXES = {
     "election-timeout": [1000, 1500],
@@ -41,7 +40,7 @@ def reports():
         points = raftfast.sweep("etcd", vary=axes(count), trials=40, jobs=1)
         found.append((SweepReport.of(points, None, None, ["election_ms.p50"]), []))
         for more in None, ["messages", "terms", "campaigns", "election_ms.p90"]:
-            found.append((BestPointsReport(points, best_points(points, count=16, more=more)), []))
+            found.append((points_report(points, count=16, more=more), []))
         compared = raftfast.compare("etcd", vary=axes(count), trials=40, jobs=1)
         rows = [list(label.values.values()) for label in compared.labels.values()]
         found.append((report(compared), rows if len(rows) > 5 else []))

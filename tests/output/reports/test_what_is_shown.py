@@ -6,8 +6,8 @@ import raftfast
 from raftfast.output.formats import table
 from raftfast.output.reports.document import Listing, Table
 from raftfast.output.reports.sweep.point_tables import sections
-from raftfast.sweeps.analysis.best_points import best_points
 from tests.support.command import raftfast as command
+from tests.support.rankings import best_points
 
 
 @pytest.mark.parametrize(

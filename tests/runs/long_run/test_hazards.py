@@ -13,7 +13,7 @@ from raftfast.runs.long_run.rate import NO_ELECTIONS, ConfirmingRun
 from raftfast.runs.margins import margin_ms
 from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios.strategies.named_strategies import all_strategies
-from raftfast.sweeps.analysis.verification.stability import harshest_conditions
+from raftfast.sweeps.analysis.verification.confirmation import harshest_conditions
 
 SPIKES = {"latency": {"mixture": [[0.99999, 2], [0.00001, 400]]}, "ordered": True}
 DISK = {"persist_ms": {"mixture": [[0.999, 1], [0.001, 400]]}, "writes_per_s": 1}

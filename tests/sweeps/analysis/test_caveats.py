@@ -10,14 +10,21 @@ from scipy.stats import norm
 
 from raftfast.output.reports.sweep.recommendation_text import RecommendationText
 from raftfast.output.reports.sweep.tied_sweep import tied_sweep
+from raftfast.sweeps.analysis.decision import regret
 from raftfast.sweeps.analysis.decision.close_calls import narrow_miss, narrow_pass
-from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
+from raftfast.sweeps.analysis.decision.regret import Costs, Objections, Preference
 from raftfast.sweeps.analysis.decision.ties import find_ties
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from tests.support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
 
 ADAPTIVE = {"metric": "election_ms.p99", "precision": 0.01, "max_trials": 4000}
 PAIR = spec_of({TIMEOUT: [1000, 2000]})
+
+
+def decide(costs, limits, defects, margins_ms=()):
+    objections = Objections(np.zeros(len(defects), dtype=int), np.zeros(len(defects)))
+    preferences = {row: Preference(margin_ms, row) for row, margin_ms in enumerate(margins_ms)}
+    return regret.decide(costs, limits, defects, objections, preferences)
 
 
 @pytest.mark.parametrize(("sign", "values"), [("<=", [8, 9, 11, 12]), (">=", [12, 11, 9, 8])])
@@ -66,8 +73,7 @@ def test_a_tie_within_the_band_is_settled_once_the_margin_is_below_the_band():
 )
 def test_within_the_band_a_much_larger_margin_wins(time_ms, margin_ms, winner):
     costs = Costs.from_times(estimates([[100, 100], [100, time_ms]]))
-    margins_ms = {0: 100, 1: margin_ms}
-    decision = decide(costs, [], np.zeros((2, 2)), margin_ms=margins_ms.get)
+    decision = decide(costs, [], np.zeros((2, 2)), margins_ms=[100, margin_ms])
     assert decision.order.tolist() == [winner, 1 - winner]
 
 
@@ -110,7 +116,7 @@ def test_ties_get_more_trials_only_if_they_may_be_clearly_faster(by, gain, trial
 
 
 def test_rows_claim_only_what_was_checked_and_measured():
-    spec = spec_of({TIMEOUT: [1000, 2000, 3000, 4000, 5000]})
+    spec = spec_of({TIMEOUT: [5000, 4000, 3000, 2000, 1000]})
     found = recommended(spec, [50, 100, 101, 150, 200], unstable=[0])
     found.is_bound[3] = True
     names = ("recommended", "qualifies", "tied", "regret", "election_ms.p99.high", "worst_point")
@@ -186,17 +192,3 @@ def test_among_many_ties_only_the_best_are_swept_again(ties, trials, tables, adv
     assert ("To narrow down the tie" in advice) == (ties >= 32)
     assert str(timeouts[:32]) in str(lines)
     assert re.search(rf"trials={advised}\b", str(lines))
-
-
-def test_the_table_of_rejections_is_not_rebuilt_for_each_row():
-    class RejectingMost(Screen):
-        reads = 0
-
-        @property
-        def rejected(self):
-            self.reads += 1
-            return dict.fromkeys(range(1, 100), 1)
-
-    screen = RejectingMost()
-    decide(Costs.from_times(estimates(np.ones((100, 1)))), [], np.zeros((100, 1)), screen)
-    assert screen.reads < 10

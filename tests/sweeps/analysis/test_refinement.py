@@ -10,10 +10,10 @@ import pytest
 import raftfast
 from raftfast import InputError, SweepResult
 from raftfast.runs.margins import margin_ms
-from raftfast.sweeps.analysis.verification import stability
+from raftfast.sweeps import point_judge
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
-from tests.support.invented_sweeps import rated, script_checks
+from tests.support.invented_sweeps import clearly_rated, script_checks
 
 pytestmark = [
     pytest.mark.skipif(not HAS_COMPILED, reason="needs thousands of trials"),
@@ -28,8 +28,8 @@ def known_limit(monkeypatch, in_tmp_path):
 
     monkeypatch.setattr("raftfast.sweeps.stall_metrics._default_stalls", lambda *_, **__: None)
 
-    script_checks(monkeypatch, lambda cluster, _: rated((1050 / margin_ms(cluster)) ** 10))
-    monkeypatch.setattr(stability, "tolerated_stall_ms", lambda cluster, _: margin_ms(cluster))
+    script_checks(monkeypatch, lambda cluster, _: clearly_rated((1050 / margin_ms(cluster)) ** 10))
+    monkeypatch.setattr(point_judge, "tolerated_stall_ms", lambda cluster, _: margin_ms(cluster))
 
 
 def sweep(arguments, code=0):
@@ -126,6 +126,7 @@ def test_shards_and_the_files_of_other_sweeps_are_rejected():
 @pytest.mark.slow
 def test_a_stored_sweep_keeps_its_stalls_and_the_length_of_its_fault(rough_rates):
     coarse = "k3s -L election-timeout=5000,7500,20000 -p nodes=3 --scenario partition-heal"
+    coarse += " -p clients.lease=none"
     sweep(f"{coarse} --stalls 3/day --stall-ms {{lognormal=[800,1]}} --crashes 2/month -o a.db")
     assert "--report" not in sweep("a.db --refine --report a.html")
     assert "Use election-timeout" in Path("a.html").read_text("utf-8")

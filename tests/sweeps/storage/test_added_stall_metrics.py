@@ -5,8 +5,9 @@ from contextlib import contextmanager
 import pytest
 
 import raftfast
-from raftfast.sweeps import stall_metrics
+from raftfast.sweeps import point_judge
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
+from tests.support.invented_sweeps import script_stall_metrics
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
@@ -22,19 +23,16 @@ def further_metric():
         del STALL_COLUMNS[-len(ADDED) :]
 
 
-@pytest.fixture(params=[0, 50], ids=["rough", "precise"])
+@pytest.fixture(params=[5, 10_001], ids=["rough", "precise"])
 def write(request, monkeypatch):
-    def measure(*_, **__):
-        return [0.5] * len(STALL_COLUMNS)
-
     def sweep(path):
         vary = {"election-timeout": [1000, 2000]}
-        raftfast.sweep("etcd", path, vary=vary, trials=5, stalls=(1, 10)).close()
+        options = {"trials": request.param, "stalls": (1, 10), "shard": (1, 1)}
+        raftfast.sweep("etcd", path, vary=vary, **options).close()
 
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", request.param)
-    monkeypatch.setattr(stall_metrics, "measure_stalls", measure)
-    precise = "raftfast.sweeps.analysis.verification.precise_stalls.measure_stalls"
-    monkeypatch.setattr(precise, measure)
+    script_stall_metrics(monkeypatch, lambda _: 0.5)
+    monkeypatch.setattr(point_judge, "stall_values", lambda _: [0.5] * len(STALL_COLUMNS))
+    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
     return sweep
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from raftfast.errors import InputError
 from raftfast.output.reports.causes import cause_sentence, disk_assumption
 from raftfast.runs.long_run.causes import Causes, find_causes
@@ -55,7 +57,7 @@ def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     """Return the causes of the rate that the report shows for a configuration."""
     limits = [limit for limit in recommendation.limits if limit.constraint.column == NEEDLESS]
     flaw = recommendation.unstable.get(row)
-    if flaw:
+    if flaw and math.isfinite(flaw.evidence.rate.value):
         column = flaw.condition
         per_month = flaw.evidence.rate.value
     elif limits or recommendation.by == NEEDLESS:

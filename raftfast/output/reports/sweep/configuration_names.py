@@ -146,7 +146,7 @@ class ConfigurationNames:
         return [key for key in self.conditions if key in keys] or self.conditions
 
     def checked_in(self, column: int) -> str:
-        """Like `within`, but without the built-in scenario, which a stability check leaves out."""
+        """Like `within`, but without the built-in scenario, which a running cluster leaves out."""
         return self.within(column, [key for key in self.conditions if key != "under"])
 
     def located(self, found: WorstProblem, text: str) -> str:

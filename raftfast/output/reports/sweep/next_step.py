@@ -22,8 +22,8 @@ from raftfast.output.reports.document import (
 )
 from raftfast.scenarios.strategies.named_strategies import CODE_FILE
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
-from raftfast.sweeps.analysis.verification.stability import missing_code
 from raftfast.sweeps.storage.database import MEMORY
+from raftfast.sweeps.storage.stall_columns import missing_code
 from .tied_sweep import tied_sweep
 
 

@@ -1,1 +1,1 @@
-"""Simulates the best configurations of a sweep, to verify that they keep their leader."""
+"""Chooses the running clusters that can change a recommendation, and has them measured."""

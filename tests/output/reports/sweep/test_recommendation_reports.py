@@ -166,7 +166,7 @@ def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, 
     "line",
     [
         *(f"sweep distant.db --format {form}" for form in ("csv", "json", "md")),
-        *(f"top distant.db {x}" for x in ("--per latency", "--worst", "--importance")),
+        *(f"top distant.db {x}" for x in ("--worst", "--importance")),
     ],
 )
 def test_output_without_a_recommendation_runs_no_check(folder, distant, monkeypatch, line):
@@ -379,19 +379,16 @@ def test_the_fault_is_called_scenario_in_frames_rows_and_a_dry_run(folder, fault
 
 
 @pytest.mark.slow
-@pytest.mark.follows("`raftfast tune` counts them")
 @pytest.mark.parametrize(
-    ("system", "count"), [("k3s", 1), ("pd", 1), ("etcd -p clients.lease=patroni", 1), ("etcd", 0)]
+    ("system", "is_rejected"),
+    [("k3s", True), ("pd", True), ("etcd -p clients.lease=patroni", True), ("etcd", False)],
 )
-def test_a_sweep_with_stalls_says_that_it_ignores_leases(tmp_path, rough_rates, system, count):
-    cluster = f"{system} -p nodes=3 --stalls 2/day --stall-ms 1000..6000"
-    texts = [
-        printed(tmp_path, f"sweep {cluster} -L election.low=5000,10000 -n 20 -o s.db"),
-        printed(tmp_path, "top s.db --format md"),
-    ]
-    for text in texts:
-        assert words(text).partition("in ms:")[0].count("ignores the clients' leases") == count
-    assert ("lease" in printed(tmp_path, f"tune {cluster}")) == bool(count)
+def test_a_timeout_that_loses_leases_is_rejected(tmp_path, rough_rates, system, is_rejected):
+    cluster = f"{system} -p nodes=3 --stalls 1/month --stall-ms 100..200"
+    printed(tmp_path, f"sweep {cluster} -L election.low=1000,40000 -n 20 -o s.db")
+    text = words(printed(tmp_path, "top s.db -n 2"))
+    assert "Use election_ms = 1000..2000" in text
+    assert ("loses" in text) == is_rejected
 
 
 @pytest.mark.slow

@@ -36,9 +36,8 @@ def test_a_key_of_little_effect_gets_one_row_for_each_value_of_the_others():
     assert_says(report(recommendation), NOTE, is_verbose=True)
     assert [text.count(f"  {low}..{2 * low} ") for low in LOWS] == [1] * len(LOWS)
     checked = {row["timeouts.election_ms.low"] for row in recommendation.rows() if row["qualifies"]}
-    assert 0 < len(checked) < len(LOWS)
-    assert [label.endswith("?") for label in labels] == [low not in checked for low in LOWS]
-    assert text.count("unchecked") == len(LOWS) - len(checked)
+    assert checked == set(LOWS)
+    assert "unchecked" not in text and not any(label.endswith("?") for label in labels)
 
 
 def test_the_text_refers_to_no_mark_that_the_table_leaves_out():

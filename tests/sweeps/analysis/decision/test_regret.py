@@ -5,33 +5,15 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.decision.regret import Costs, Screen, decide
+from raftfast.sweeps.analysis.decision.regret import Costs, Objection, Objections, decide
 from tests.support.examples import seeds
 from tests.support.invented_sweeps import estimates, limit
 
 NAN = math.nan
 
 
-class Rejecting(Screen):
-    """Rejects the given rows, and records which rows it was asked about."""
-
-    def __init__(self, *unstable):
-        self.unstable, self.rejected, self.asked = unstable, {}, set()
-
-    def first(self, rows, count=1):
-        found = []
-        for row in rows.tolist():
-            if len(found) < count:
-                self.asked.add(row)
-                if row in self.unstable:
-                    self.rejected[row] = 1
-                else:
-                    found.append(row)
-        return found
-
-
 def decided(
-    values, *limits, half=0.0, is_safe=None, is_time=True, largest=False, minimums=0.0, screen=None
+    values, *limits, half=0.0, is_safe=None, is_time=True, largest=False, minimums=0.0, unstable=()
 ):
     metric = estimates(values, half)
     counts = ~np.isnan(metric.value) & np.array(is_safe or [True] * len(values))[:, None]
@@ -40,7 +22,9 @@ def decided(
         if is_time
         else Costs.from_amounts(metric, largest=largest)
     )
-    return decide(costs, limits, np.where(counts, 0, np.inf), screen)
+    is_unstable = np.isin(np.arange(len(values)), unstable)
+    objections = Objections(Objection.UNSTABLE * is_unstable, 1.0 * is_unstable)
+    return decide(costs, limits, np.where(counts, 0, np.inf), objections, preferences={})
 
 
 def test_the_smallest_worst_regret_wins():
@@ -66,12 +50,10 @@ def test_a_slow_condition_does_not_hide_the_regret_in_a_fast_one():
     assert np.expm1(decision.regrets.max(axis=1)) == pytest.approx([1.085, 0.264], abs=1e-3)
 
 
-def test_an_unstable_configuration_sets_no_standard_and_slow_ones_are_not_checked():
+def test_an_unstable_configuration_sets_no_standard():
     values = [[10, 500], [100, 130], [120, 100], [900, 900], [800, 800]]
-    screen = Rejecting(0)
-    decision = decided(values, screen=screen)
-    assert (decision.order.tolist(), screen.asked) == ([2, 1, 4, 3, 0], {0, 1, 2})
-    assert decided(values, screen=Rejecting(*range(5))).winner is None
+    assert decided(values, unstable=[0]).order.tolist() == [2, 1, 4, 3, 0]
+    assert decided(values, unstable=range(5)).winner is None
 
 
 def test_no_caveat_names_an_unstable_configuration():
@@ -83,7 +65,7 @@ def test_no_caveat_names_an_unstable_configuration():
         [2],
         3,
     )
-    named = decided(values, close, screen=Rejecting(0, 2, 3))
+    named = decided(values, close, unstable=[0, 2, 3])
     assert (named.borderline_fail, list(named.tied), named.best_clear_pass) == (None, [], 4)
 
 

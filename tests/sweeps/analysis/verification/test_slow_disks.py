@@ -6,8 +6,11 @@ import pytest
 
 import raftfast
 from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.precision import VERDICT
-from raftfast.sweeps.analysis.verification import stability
+from raftfast.runs.long_run.stalls import assumed_stalls
+from raftfast.sweeps.analysis.verification import questions
+from raftfast.sweeps.point_judge import PointJudge, Stage
 from tests.conftest import HAS_COMPILED
 from tests.support.invented_sweeps import STABLE, rated, script_checks
 
@@ -16,18 +19,20 @@ CLUSTER = {"kind": "leader-crash", "heartbeat_ms": 100, "nodes": 3, "trials": 50
 
 
 @pytest.fixture(autouse=True)
-def _as_in_a_large_sweep(monkeypatch):
-    """A small sweep would judge slow writes by its stall metrics, instead of by the check."""
-    monkeypatch.setattr("raftfast.sweeps.stall_metrics._PRECISE_POINTS_MAX", 0)
+def _judged_by_trials(monkeypatch):
+    """As with `stop.on = "committed"`, the slow writes then decide only about stability."""
+    monkeypatch.setattr("raftfast.sweeps.stall_metrics._default_stalls", lambda *_: None)
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="simulates years")
 def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypatch):
-    def _short_check(*_):
-        return STABLE
+    real = PointJudge.measure
 
-    monkeypatch.setattr(stability, "_short_check", _short_check)
+    def measure(judge, point, stage, *arguments):
+        return STABLE if stage == Stage.STABLE else real(judge, point, stage, *arguments)
+
+    monkeypatch.setattr(PointJudge, "measure", measure)
     with raftfast.sweep(
         vary={"election_ms": ["1000..2000", "1500..3000"]}, jobs=1, **CLUSTER
     ) as result:
@@ -41,7 +46,11 @@ def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypat
 @pytest.mark.parametrize("seed", [2, 5])
 def test_a_rough_sample_without_elections_does_not_clear_a_busy_disk(seed):
     cluster = raftfast.Scenario.of(None, election_ms="1000..2000", seed=seed, **CLUSTER)
-    assert not stability._daily_stall_judge(cluster, VERDICT).measure(Effort.SETTLED).meets(1)
+    assert (
+        not ClusterJudge(cluster, 1, VERDICT, assumed_stalls(cluster))
+        .measure(Effort.SETTLED)
+        .meets(1)
+    )
 
 
 @pytest.mark.parametrize("failing", [Effort.GLANCE, Effort.SETTLED])
@@ -78,7 +87,7 @@ def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(monkeypatch
         return rated(100 + 1000 * cluster.network.loss, effort)
 
     script_checks(monkeypatch, check)
-    monkeypatch.setattr(stability, "_REPEATED_MAX", 2)
+    monkeypatch.setattr(questions, "_COUNTED_MAX", 2)
     vary = {"scale": [1, 2], "nodes": [3, 5], "latency_ms": [1, 9], "loss": [0, 0.1]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         flaws = result.recommend().unstable.values()

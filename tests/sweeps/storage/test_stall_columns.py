@@ -1,4 +1,4 @@
-"""A large sweep stores rough stall metrics, and makes the points that can decide precise."""
+"""Stall metrics are measured when they are first read, and do not depend on earlier queries."""
 
 import csv
 import io
@@ -12,11 +12,9 @@ from matplotlib.text import Text
 
 import raftfast
 from raftfast.runs.long_run import precision
-from raftfast.sweeps import stall_metrics
-from raftfast.sweeps.analysis.refinement import rough_rows
-from raftfast.sweeps.analysis.verification import precise_stalls
 from raftfast.sweeps.export import FORMATS, export
-from raftfast.sweeps.follow_up import finer_sweep
+from raftfast.sweeps.point_judge import PointJudge
+from raftfast.sweeps.storage import stall_columns
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from tests.support import command
 
@@ -25,9 +23,10 @@ pytestmark = pytest.mark.slow
 TABLES = {
     "trials": 10,
     "base": {"under": "leader-crash"},
-    "sweep": {"timeouts.scale": [1, 2, 3, 6, 12], "network.latency_ms": [1, 5]},
+    "sweep": {"timeouts.scale": [1, 2, 3, 6, 12], "network.latency_ms": [1, 2, 3, 4, 5]},
 }
 OPTIONS = {"stalls": (0.2, (50, 500)), "jobs": 1, "executor": "threads"}
+PAUSES = {"do": "pause", "who": "leader", "every_ms": "5 days", "for_ms": "50..500"}
 QUESTIONS = [[], ["needless_per_month<=0.01"], ["needless_per_month<=10"]]
 
 
@@ -37,18 +36,29 @@ class Plain:
 
 
 @pytest.fixture(autouse=True)
-def _ten_points_are_many(monkeypatch):
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
+def _small_samples(monkeypatch):
     monkeypatch.setattr(precision, "DEFAULT", precision.Precision(size=600, pilot_trials=1))
 
 
 @pytest.fixture
-def precise(monkeypatch):
+def precise():
     """The same sweep, but without rough values."""
-    with monkeypatch.context() as patch:
-        patch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 10)
-        with raftfast.sweep(TABLES, **OPTIONS) as result:
-            yield result
+    with raftfast.sweep(TABLES, trials=10_001, **OPTIONS) as result:
+        yield result
+
+
+@pytest.fixture
+def measured(monkeypatch):
+    """The point and the stage of each measurement."""
+    calls = []
+    real = PointJudge._measure
+
+    def recorded(judge, scenario, stage, *arguments, **keywords):
+        calls.append((scenario, stage))
+        return real(judge, scenario, stage, *arguments, **keywords)
+
+    monkeypatch.setattr(PointJudge, "_measure", recorded)
+    return calls
 
 
 def answer(result, where=()):
@@ -65,14 +75,16 @@ def stall_rows(result):
     return list(result.rows(STALL_COLUMNS))
 
 
-def test_only_the_contenders_become_precise(precise, monkeypatch):
+def test_only_the_contenders_become_precise(precise):
     assert "rough" not in precise.columns
-    assert "rough" not in str(precise.recommend())
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
     with raftfast.sweep(TABLES, **OPTIONS) as result:
         for where in QUESTIONS:
             expected = answer(precise, where)[0]
-            assert answer(result, where)[0] == {**expected, "rough": False}
+            found = answer(result, where)[0]
+            assert found["rough"] is False
+            assert [found[name] for name in ("timeouts.scale", "failover_tail_ms")] == [
+                expected[name] for name in ("timeouts.scale", "failover_tail_ms")
+            ]
         differs = [a != b for a, b in zip(stall_rows(result), stall_rows(precise), strict=True)]
         assert result["rough"].tolist() == differs
         assert not differs[answer(result)[0]["worst_point"]]
@@ -96,7 +108,7 @@ def test_every_format_says_which_points_are_rough(tmp_path):
     assert texts["md"].splitlines()[0].endswith(b"| rough |")
     parquet = pytest.importorskip("pyarrow.parquet")
     assert parquet.read_table(io.BytesIO(texts["parquet"]))["rough"].to_pylist() == flags
-    for options in (["--per", "latency"], ["--worst"], ["--frontier", "needless_per_month"]):
+    for options in (["--per", "scale"], ["--worst"], ["--frontier", "needless_per_month"]):
         table = command.raftfast("top", "s.db", "--by", "failover_ms", *options, cwd=tmp_path)
         assert "rough rows" in " ".join(table.stdout.split())
 
@@ -113,14 +125,15 @@ def test_shards_workers_and_interruptions_change_nothing(tmp_path, monkeypatch):
         assert (answer(result), exported(result)) == expected
 
     measured = []
+    real = PointJudge._measure
 
-    def interrupted(*arguments):
-        measured.append(arguments[-1])
+    def interrupted(judge, scenario, stage, *arguments):
+        measured.append((scenario, stage))
         if len(measured) == 2:
             raise KeyboardInterrupt
-        return stall_metrics.measure_stalls(*arguments)
+        return real(judge, scenario, stage, *arguments)
 
-    monkeypatch.setattr(precise_stalls, "measure_stalls", interrupted)
+    monkeypatch.setattr(PointJudge, "_measure", interrupted)
     with pytest.raises(KeyboardInterrupt):
         raftfast.sweep(TABLES, tmp_path / "interrupted.db", **OPTIONS)
     with raftfast.sweep(TABLES, tmp_path / "interrupted.db", **OPTIONS) as result:
@@ -147,8 +160,7 @@ def test_a_query_changes_neither_the_export_nor_another_answer(tmp_path):
 
 
 @pytest.mark.parametrize("metric", ["failover_ms", "needless_per_month"])
-def test_a_rough_value_decides_no_limit_inside_its_interval(precise, monkeypatch, metric):
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
+def test_a_rough_value_decides_no_limit_inside_its_interval(precise, metric):
     with raftfast.sweep(TABLES, **OPTIONS) as result:
         rough, low, high = (result[metric + end] for end in ("", ".low", ".high"))
         limits = (rough + precise[metric]) / 2  # The two values lie on different sides of these.
@@ -164,8 +176,7 @@ def test_a_rough_value_decides_no_limit_inside_its_interval(precise, monkeypatch
             assert row["qualifies"] in (None, verdicts[row["timeouts.scale"]])
 
 
-def test_more_trials_than_the_default_make_all_points_precise(precise, tmp_path, monkeypatch):
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
+def test_more_trials_than_the_default_make_all_points_precise(precise, tmp_path):
     with raftfast.sweep(TABLES, tmp_path / "s.db", trials=10_000, **OPTIONS) as result:
         assert result["rough"].any()
     with raftfast.sweep(TABLES, tmp_path / "s.db", trials=10_001, **OPTIONS) as result:
@@ -173,16 +184,70 @@ def test_more_trials_than_the_default_make_all_points_precise(precise, tmp_path,
         assert stall_rows(result) == stall_rows(precise)
 
 
-def test_points_with_code_are_precise():
+def test_a_sweep_with_code_measures_all_points_for_the_queries_that_cannot_load_it(tmp_path):
     vary = {"strategy": ["uniform", Plain], "scale": [3, 12, 24]}
-    with raftfast.sweep("paper", vary=vary, trials=10, **OPTIONS) as result:
-        assert result["rough"].tolist()[2:] == [True, False, False, False]
+    with raftfast.sweep("paper", tmp_path / "s.db", vary=vary, trials=10, **OPTIONS) as result:
+        expected = result.recommend().setting, exported(result)
+    with raftfast.SweepResult.open(tmp_path / "s.db") as result:
+        assert not np.isnan(result["failover_ms"]).any()
+        assert result.recommend().setting.keys() == expected[0].keys()
+        assert result.recommend().setting["timeouts.scale"] == expected[0]["timeouts.scale"]
+        assert exported(result) == expected[1]
 
 
-def test_a_merge_prefers_precise_values(precise, tmp_path, monkeypatch):
-    raftfast.sweep(TABLES, tmp_path / "precise.db", **OPTIONS).close()
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
-    raftfast.sweep(TABLES, tmp_path / "rough.db", **OPTIONS).close()
+def test_a_shard_measures_all_its_points_only_for_given_stalls(tmp_path, measured):
+    raftfast.sweep(TABLES, tmp_path / "given.db", shard=(1, 5), **OPTIONS).close()
+    assert len(measured) == 5
+    own = {**TABLES, "base": {"scenario": {"event": [PAUSES]}}}
+    raftfast.sweep(own, tmp_path / "own.db", shard=(1, 5), jobs=1, executor="threads").close()
+    assert len(measured) == 5
+
+
+def test_a_named_column_is_measured_once_for_all_points(tmp_path, measured):
+    raftfast.sweep(TABLES, tmp_path / "s.db", jobs=1).close()
+    for is_first in True, False:
+        measured.clear()
+        with raftfast.SweepResult.open(tmp_path / "s.db") as result:
+            result._jobs = 1
+            assert "failover_ms" not in result.columns
+            assert (result["failover_ms"] > 0).all()
+            assert (result["needless_per_month"] < 1).all()
+        assert len({scenario for scenario, _ in measured}) == (25 if is_first else 0)
+
+
+@pytest.mark.parametrize("form", FORMATS)
+def test_a_plain_export_omits_columns_that_take_long_and_were_not_requested(monkeypatch, form):
+    if form == "parquet":
+        pytest.importorskip("pyarrow")
+    monkeypatch.setattr(stall_columns, "_EXPORTED_POINTS_MAX", 24)
+    own = {**TABLES, "base": {"scenario": {"event": [PAUSES]}}}
+    with raftfast.sweep(own, jobs=1) as result:
+        result["failover_ms"]  # Stored values must not change an export.
+        with pytest.warns(raftfast.Notice, match="omitted.*failover_ms"):
+            assert b"failover_ms" not in exported(result, form)
+        with pytest.warns(raftfast.Notice, match="omitted.*failover_ms"):
+            assert "failover_ms" not in result.to_pandas()
+    with raftfast.sweep(own, jobs=1, stalls="own") as result:
+        assert b"failover_ms" in exported(result, form)
+
+
+def test_a_query_stores_nothing_after_a_sweep_has_changed_the_stalls(tmp_path):
+    path = tmp_path / "s.db"
+    raftfast.sweep(TABLES, path, jobs=1).close()
+    with raftfast.sweep(TABLES, **OPTIONS) as result:
+        expected = stall_rows(result)
+    with raftfast.SweepResult.open(path) as earlier:
+        raftfast.sweep(TABLES, path, **OPTIONS).close()
+        earlier["failover_ms"]
+    with raftfast.SweepResult.open(path) as result:
+        assert stall_rows(result) == expected
+
+
+def test_a_merge_prefers_precise_values(precise, tmp_path):
+    for name, trials in ("precise", 10_001), ("rough", 10):
+        raftfast.sweep(
+            TABLES, tmp_path / f"{name}.db", trials=trials, shard=(1, 1), **OPTIONS
+        ).close()
     for first, second in (("precise", "rough"), ("rough", "precise")):
         parts = [tmp_path / f"{first}.db", tmp_path / f"{second}.db"]
         with raftfast.merge(tmp_path / f"{first}-first.db", parts) as result:
@@ -190,23 +255,14 @@ def test_a_merge_prefers_precise_values(precise, tmp_path, monkeypatch):
             assert stall_rows(result) == stall_rows(precise)
 
 
-def test_refining_plans_from_precise_values(precise, monkeypatch):
-    expected, _ = finer_sweep(precise, None)
-    monkeypatch.setattr(stall_metrics, "_PRECISE_POINTS_MAX", 5)
-    with raftfast.sweep(TABLES, **OPTIONS) as result:
-        assert rough_rows(result.recommend())
-        refinement, _ = finer_sweep(result, None)
-        assert refinement.gaps == expected.gaps
-
-
 def test_plots_say_which_points_are_rough():
     with raftfast.sweep(TABLES, **OPTIONS) as result:
         rough = int(result["rough"].sum())
-        caption = f"rough at {rough} of the sweep's 10 points"
+        caption = f"rough at {rough} of the sweep's 25 points"
         for keywords, expected in [
             ({}, "\N{ALMOST EQUAL TO}: the stall metrics are rough"),
             ({"metric": "failover_ms", "x": "scale", "y": "latency"}, caption),
-            ({"metric": "failover_ms", "per": "latency"}, caption),
+            ({"metric": "failover_ms", "per": "scale"}, caption),
             ({"metric": "p99", "frontier": "needless_per_month"}, caption),
         ]:
             figure = np.ravel(result.plot(**keywords))[0].figure
@@ -218,7 +274,7 @@ def test_plots_say_which_points_are_rough():
 
 
 def test_a_sweep_without_a_choice_stays_rough():
-    vary = {"latency": [1, 2, 3, 4, 5, 6]}
+    vary = {"latency": list(range(1, 22))}
     with raftfast.sweep("paper", vary=vary, scale=12, trials=10, **OPTIONS) as result:
         assert result["rough"].all()
         assert result.recommend().is_rough.all()

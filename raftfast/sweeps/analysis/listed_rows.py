@@ -1,20 +1,25 @@
-"""Finds the configurations of a large sweep that differ only in keys of little effect.
+"""Chooses the configurations that a report lists, so that the search can measure them.
 
-Such a key changes the best configuration's result by at most 10 %, over all its values and in every
-condition.
+A large sweep has many configurations that differ only in *minor keys*, and only one of them is
+listed. Such a key changes the best configuration's result by at most 10 %, over all its values and
+in every condition.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from itertools import islice
 
 import numpy as np
 
-from raftfast._util.array_types import Ints
-from raftfast.sweeps.analysis.decision.configurations import combination_numbers
-from raftfast.sweeps.analysis.recommendation import SweepRecommendation
+from raftfast._util.array_types import Bools, Ints
+from .decision.configurations import combination_numbers
+from .recommendation import SweepRecommendation
 
-_LARGE = 16
+ROWS_ON_TERMINAL = 6
+ROWS_MAX = 16
+"""The number of configurations that an HTML report or a plot can list."""
+_LARGE = ROWS_MAX
 """A sweep with more configurations does not fit in any table or plot."""
 _LITTLE_EFFECT = 0.1
 """The fraction of the best configuration's result by which a minor key may change that result."""
@@ -47,7 +52,7 @@ class SimilarRows:
         recommendation = self._recommendation
         if len(recommendation.points) <= _LARGE:
             return []
-        values = recommendation.estimates.value
+        values = recommendation.expected
         best = recommendation.decision.order[0]
         is_close = (abs(values - values[best]) <= _LITTLE_EFFECT * abs(values[best])).all(axis=1)
         minor_keys: list[str] = []
@@ -69,3 +74,36 @@ class SimilarRows:
         numbers = combination_numbers(recommendation.spec, others)
         groups: Ints = numbers[recommendation.points.max(axis=1)]
         return groups
+
+
+def listed_rows(
+    recommendation: SweepRecommendation,
+    similar: SimilarRows,
+    max_rows: int,
+    named: int | None = None,
+    among: Bools | None = None,
+) -> list[int]:
+    """Return the best configurations `among` the given ones, by default the measured ones.
+
+    Faster configurations that do not qualify come first, because they show the trade-off. Up to a
+    third of the rows is reserved for them, starting with the row that the text has `named`.
+    """
+    decision = recommendation.decision
+    if among is None:
+        among = recommendation.is_measured
+    order = decision.order[among[decision.order]]
+    leading = list(islice(similar.distinct(order), max_rows))
+    if recommendation.winner is None:
+        return leading
+
+    worst_regrets = np.fmax.reduce(decision.regrets, axis=1)
+    is_faster = ~decision.qualifies & (worst_regrets < worst_regrets[recommendation.winner])
+    faster = order[is_faster[order]].tolist()
+    if named is not None:
+        faster.insert(0, named)
+    reserved = islice(similar.distinct(faster), max_rows // 3)
+    rows = list(dict.fromkeys([*reserved, *leading]))[:max_rows]
+
+    top = [row for row in rows if is_faster[row] or row == named]
+    top.sort(key=lambda row: np.nanmean(decision.regrets[row]))
+    return [*top, *(row for row in rows if row not in top)]

@@ -1,4 +1,4 @@
-"""A results file keeps its stability checks, as a cache that never changes an answer."""
+"""A results file keeps its measurements, as a cache that never changes an answer."""
 
 import json
 import shutil
@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 import raftfast
-from raftfast.sweeps.analysis.verification import cluster_runs, stored_checks
+from raftfast.sweeps.analysis.verification import cluster_runs
 from raftfast.sweeps.storage.lock import Lock
 from raftfast.sweeps.storage.sql_schema import text_checksum
 from tests.conftest import HAS_COMPILED
@@ -66,7 +66,7 @@ def store(path, text):
 def test_only_the_winner_is_checked_between_the_extremes(tasks, tmp_path):
     run_command(*SWEEP.split(), cwd=tmp_path)
     assert len(tasks) == len(set(tasks))
-    checked = {int(name.split()[1]) for name in tasks if name.startswith("_short_check")}
+    checked = {int(name.split()[1]) for name in tasks if name.startswith("measure")}
     assert len({point // 4 for point in checked if point % 4 in (1, 2)}) == 1
 
 
@@ -154,11 +154,10 @@ def test_the_checks_of_another_strategy_are_not_used(tmp_path):
 
     with raftfast.sweep("paper", strategy=patient, heartbeat=[30, 50], trials=20) as result:
         result.recommend()
-        meta = result._store.meta
         for strategy, is_known in (patient, True), (hasty, False):
             codes = {"any": raftfast.Scenario.of("paper", strategy=strategy).timeouts.code}
-            with stored_checks.stored_checks(result.spec.with_code(codes), meta) as known:
-                assert bool(known) == is_known
+            reopened = raftfast.SweepResult(result._store, codes)
+            assert bool(reopened._measurements._known) == is_known
 
 
 @pytest.mark.parametrize(
@@ -171,4 +170,4 @@ def test_the_checks_of_another_strategy_are_not_used(tmp_path):
 )
 def test_a_dry_run_says_that_it_omits_the_checks(tmp_path, options, omits):
     done = run_command("sweep", "paper", *options.split(), "-n", "10", "--dry-run", cwd=tmp_path)
-    assert ("omits the stability checks" in done.stdout) == ("more than" in done.stdout) == omits
+    assert ("omits the recommendation" in done.stdout) == ("more than" in done.stdout) == omits

@@ -1,7 +1,6 @@
 """Which conditions are checked, in which order, and what follows from scripted results."""
 
 import math
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -9,19 +8,22 @@ import pytest
 from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
 from raftfast.runs.long_run.hazards import Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from raftfast.sweeps.analysis.screening import with_estimate, with_observed_rates, with_tolerance
-from raftfast.sweeps.analysis.verification import stability
+from raftfast.sweeps.analysis.verification import confirmation
+from raftfast.sweeps.analysis.verification.measurements import Measurements
+from raftfast.sweeps.point_judge import PointJudge, Stage
 from tests.support.invented_sweeps import (
     CONCLUSIVE,
+    HEARTBEAT,
     TIMEOUT,
     UNSTABLE,
     ScriptedRuns,
-    checks_of,
+    clearly_rated,
     clusters_of,
     confirmed,
     limit,
     rated,
     recommended,
+    search_of,
     spec_of,
     spike_run,
 )
@@ -33,7 +35,8 @@ ROWS = np.arange(3)
 
 @pytest.fixture
 def spikes(monkeypatch):
-    monkeypatch.setattr(stability, "find_hazards", lambda _: Hazards(1, 0, 0))
+    monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(1, 0, 0))
+    monkeypatch.setattr(confirmation, "missed_causes", lambda _: ["spikes"])
 
 
 def failed(error):
@@ -75,42 +78,52 @@ def test_the_winner_is_checked_at_each_latency_but_only_at_its_extreme_losses():
 
 def test_checks_begin_at_the_last_failure_and_are_not_repeated():
     runs = ScriptedRuns(GRID, {0: UNSTABLE})
-    checks = checks_of(runs)
-    assert checks.first(ROWS) == [1]
-    assert [task.point for task in runs.tasks] == [2, 0, 3, 5]
-    assert [task.point for task in runs.later] == [5, 8, 6]
-    assert checks.first(ROWS, 3) == [1, 2]
-    assert [task.point for task in runs.tasks[4:]] == [6, 8]
-    assert checks.unstable == {0: (UNSTABLE, 0)}
+    found = recommended(GRID, runs=runs)
+    assert (found.winner, found.unstable) == (1, {0: (UNSTABLE, 0)})
+    assert [point for point, _ in runs.tasks[:4]] == [2, 0, 3, 5]
+    assert len(runs.tasks) == len(set(runs.tasks))
 
 
 def test_a_failure_between_the_extremes_adds_its_condition_to_all_checks():
-    runs = ScriptedRuns(GRID, {1: UNSTABLE, 7: UNSTABLE})
-    checks = checks_of(runs)
-    assert checks.first(ROWS, 3) == [0, 1, 2]
-    assert not checks.confirms(0)
-    runs.tasks.clear()
-    assert checks.first(ROWS, 3) == [1]
-    assert [task.point for task in runs.tasks] == [1, 2, 0, 4, 5, 3, 7, 8, 6]
+    found = recommended(GRID, unstable=[1, 7])
+    assert (found.winner, found.stable, list(found.unstable)) == (1, {1}, [0, 2])
 
 
-def test_stall_metrics_replace_the_checks():
-    runs = ScriptedRuns(GRID, {0: UNSTABLE})
-    found = recommended(GRID, checks=checks_of(runs, has_stalls=True))
-    assert (found.winner, found.stable, runs.tasks) == (0, None, [])
+def test_a_clear_failure_rejects_the_riskier_configurations_by_bisection():
+    spec = spec_of({TIMEOUT: list(range(1000, 21_000, 100))})
+    runs = ScriptedRuns(spec, dict.fromkeys(range(137), clearly_rated(9)))
+    found = recommended(spec, runs=runs)
+    assert found.winner == 137
+    assert [found.qualifies(row) for row in range(137)] == [False] * 137
+    assert len(runs.tasks) < 40
+
+
+def test_a_failure_says_nothing_about_another_family():
+    spec = spec_of({"pre_vote": ["off", "on"], TIMEOUT: [1000, 2000, 3000]})
+    runs = ScriptedRuns(spec, dict.fromkeys(range(3), clearly_rated(9)))
+    assert recommended(spec, runs=runs).winner == 3
+
+
+def test_more_frequent_heartbeats_are_not_rejected_with_rarer_ones():
+    spec = spec_of({HEARTBEAT: [200, 100, 50]})
+    runs = ScriptedRuns(spec, dict.fromkeys(range(2), clearly_rated(9)))
+    assert recommended(spec, runs=runs).winner == 2
+
+
+def test_a_listed_row_is_measured_although_it_has_inherited_a_failure():
+    spec = spec_of({TIMEOUT: list(range(1000, 4000, 100))})
+    runs = ScriptedRuns(spec, dict.fromkeys(range(20), clearly_rated(9)))
+    found = search_of(spec, runs=runs).run(listed=30)
+    assert set(found.unstable) == set(range(20))
 
 
 def test_a_plain_run_rejects_only_if_its_rate_exceeds_the_limit(spikes):
     runs = ScriptedRuns(GRID, plain_runs={0: spike_run(18, 2), 3: spike_run(10, 2)})
-    limits = [limit([[0.5] * 3] * 3, column=column) for column in (NEEDLESS, "terms.mean")]
-    checks = checks_of(runs, needless_max=5)
-    found = recommended(GRID, limits=limits, checks=checks)
-    assert (found.winner, found.stable) == (1, {1, 2})
+    needless = limit([[0.0] * 3] * 3, bound=5, column=NEEDLESS)
+    found = recommended(GRID, limits=[needless], runs=runs)
+    assert found.winner == 1
     assert found.unstable == {0: (confirmed(spike_run(18, 2)), 0)}
-    needless, terms = with_observed_rates(found, checks).limits
-    assert needless.estimates.value[0].tolist() == [9, 0.5, 0.5]
-    assert needless.estimates.value[1].tolist() == [5, 0.5, 0.5]
-    assert terms.estimates.value[0].tolist() == [0.5, 0.5, 0.5]
+    assert needless.estimates.value[:2, 0].tolist() == [9, 5]
 
 
 @pytest.mark.parametrize(
@@ -118,18 +131,19 @@ def test_a_plain_run_rejects_only_if_its_rate_exceeds_the_limit(spikes):
     [((1, 0, 0), ["spikes"], 5), ((0, 0, 1), ["loss"], 4), ((0, 1, 1), [], 0)],
 )
 def test_up_to_four_confirmed_conditions_share_a_budget(monkeypatch, hazards, missed, runs_made):
-    monkeypatch.setattr(stability, "find_hazards", lambda _: Hazards(*hazards))
-    monkeypatch.setattr(stability, "missed_causes", lambda _: missed)
-    runs = ScriptedRuns(spec_of({"nodes": [3, 4, 5, 6, 7]}))
-    assert checks_of(runs, has_stalls=True).confirms(0)
-    assert [task.arguments[-2] for task in runs.tasks] == [1 / 4] * runs_made
+    monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(*hazards))
+    monkeypatch.setattr(confirmation, "missed_causes", lambda _: missed)
+    spec = spec_of({TIMEOUT: [1000, 2000], "nodes": [3, 4, 5, 6, 7]})
+    runs = ScriptedRuns(spec, has_stalls=True)
+    assert recommended(spec, runs=runs).winner == 0
+    assert runs.shares == [1 / 4] * runs_made
 
 
 def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
     rates = [(9, 0, 0), (0, 1, 1), (0, 5, 0), (0, 9, 0), (0, 0, 9), (0, 1, 0)]
     hazards = {column: Hazards(*rate) for column, rate in enumerate(rates)}
-    assert stability.harshest_conditions(hazards, {0: 0.9, 5: 0.5}) == [3, 4, 5, 2]
-    assert stability.harshest_conditions(hazards, {}) == [3, 4, 2, 1]
+    assert confirmation.harshest_conditions(hazards, {0: 0.9, 5: 0.5}) == [3, 4, 5, 2]
+    assert confirmation.harshest_conditions(hazards, {}) == [3, 4, 2, 1]
 
 
 @pytest.mark.parametrize(
@@ -142,7 +156,7 @@ def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
 )
 def test_the_run_that_leaves_the_most_doubt_is_reported(spikes, weaker, stronger):
     runs = ScriptedRuns(GRID, plain_runs={0: weaker, 2: stronger})
-    assert recommended(GRID, checks=checks_of(runs)).spike_run == weaker
+    assert recommended(GRID, runs=runs).spike_run == weaker
 
 
 @pytest.mark.parametrize(
@@ -151,7 +165,7 @@ def test_the_run_that_leaves_the_most_doubt_is_reported(spikes, weaker, stronger
 )
 def test_errors_disqualify_unless_every_configuration_has_one(last, is_unchecked):
     results = {2: failed("a"), 5: failed("b"), 8: last}
-    found = recommended(GRID, checks=checks_of(ScriptedRuns(GRID, results)))
+    found = recommended(GRID, runs=ScriptedRuns(GRID, results))
     assert found.unchecked == (((), "a") if is_unchecked else None)
     assert (found.winner == 0) == is_unchecked
 
@@ -159,21 +173,25 @@ def test_errors_disqualify_unless_every_configuration_has_one(last, is_unchecked
 def test_only_the_rough_rate_next_to_the_winner_is_estimated_in_full():
     rough = rated(500, Effort.GLANCE)
     runs = ScriptedRuns(GRID, {2: rough, 5: rough}, full_checks={5: UNSTABLE})
-    found = recommended(GRID, checks=checks_of(runs))
-    assert [flaw.evidence for flaw in found.unstable.values()] == [rough, UNSTABLE]
+    found = recommended(GRID, runs=runs)
+    assert [found.unstable[row].evidence for row in (0, 1)] == [rough, UNSTABLE]
 
 
 def test_a_full_check_can_change_which_configuration_is_closest():
     results = {2: rated(30, Effort.GLANCE), 5: rated(50), 8: rated(40)}
     runs = ScriptedRuns(GRID, results, full_checks={2: rated(45)})
-    assert recommended(GRID, checks=checks_of(runs)).decision.order.tolist() == [2, 0, 1]
+    assert recommended(GRID, runs=runs).decision.order.tolist() == [2, 0, 1]
 
 
-@pytest.mark.parametrize(("column", "rate"), [(NEEDLESS, 0.7), ("terms.mean", 0.4)])
-def test_the_estimate_is_the_winners_highest_rate(column, rate):
-    checks = checks_of(ScriptedRuns(GRID, {1: rated(0.4), 5: rated(0.9)}))
-    found = recommended(GRID, limits=[limit([[0.1, 0.7, 0]] * 3, column=column)], checks=checks)
-    assert with_estimate(found, checks).needless_per_month == rate
+def test_the_estimate_is_the_winners_highest_rate():
+    runs = ScriptedRuns(GRID, {1: rated(0.4), 5: rated(0.9)})
+    assert recommended(GRID, runs=runs).needless_per_month == 0.4
+
+
+def test_a_winner_is_precise_in_every_condition_if_the_sweep_has_stalls():
+    runs = ScriptedRuns(GRID, has_stalls=True)
+    assert recommended(GRID, runs=runs).winner == 0
+    assert {(point, Stage.PRECISE) for point in range(3)} <= set(runs.tasks)
 
 
 def tolerating(stalls_ms, asked):
@@ -181,21 +199,23 @@ def tolerating(stalls_ms, asked):
         asked.extend((task.point, *task.arguments) for task in tasks)
         return [min(stalls_ms[task.point], *task.arguments) for task in tasks]
 
-    return SimpleNamespace(results=results)
+    measurements = Measurements.__new__(Measurements)
+    measurements.results = results
+    return measurements
 
 
 def test_growing_batches_are_tested_at_the_shortest_stall_so_far():
     asked = []
-    assert stability.find_tolerance(tolerating([90, 80, 95, 99, 70], asked), range(5)) == 70
+    assert tolerating([90, 80, 95, 99, 70], asked).tolerated_stall_ms(range(5)) == 70
     assert asked == [(0, math.inf), (1, 90), (2, 90), (3, 80), (4, 80)]
 
 
-@pytest.mark.parametrize(("run", "has_spikes"), [(CONCLUSIVE, False), (spike_run(0, 1), True)])
-def test_the_tolerance_covers_the_extremes_from_the_lowest_latency(spikes, run, has_spikes):
-    found = recommended(GRID, checks=checks_of(ScriptedRuns(GRID, plain_runs={0: run})))
+def test_the_tolerance_covers_the_extremes_from_the_lowest_latency():
+    runs = ScriptedRuns(GRID)
     asked = []
-    found = with_tolerance(found, tolerating({0: 90, 2: 80}, asked), clusters_of(GRID))
-    assert found.tolerance == (80, has_spikes)
+    runs.tolerated_stall_ms = tolerating({0: 90, 2: 80}, asked).tolerated_stall_ms
+    search = search_of(GRID, runs=runs)
+    assert search.with_tolerances(search.run(listed=None)).tolerated_ms == 80
     assert asked == [(0, math.inf), (2, 90)]
 
 
@@ -220,4 +240,4 @@ def test_a_check_begins_with_equal_terms():
     spec = spec_of(
         {TIMEOUT: [1000]}, base={"nodes": 3, "kind": "cold-start", "cluster.terms": [3, 2, 1]}
     )
-    assert list(stability._cluster(spec, 0).cluster.terms) == [1, 1, 1]
+    assert list(PointJudge(spec, None).cluster(0).cluster.terms) == [1, 1, 1]

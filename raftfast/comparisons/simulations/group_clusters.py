@@ -1,0 +1,101 @@
+"""Adds running clusters to a comparison of a sweep's points, averaged over its groups of points."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Mapping, Sequence
+from dataclasses import fields, replace
+from statistics import fmean
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace as replace_fields
+
+from raftfast._util.type_aliases import Progress
+from raftfast.comparisons.prices import measure_clusters
+from raftfast.comparisons.result import Compared
+from raftfast.comparisons.running_clusters import with_prices, with_running_clusters
+from raftfast.runs.long_run import precision as precisions
+from raftfast.runs.long_run.cluster import RunningCluster
+from raftfast.runs.long_run.expectation import FAILOVERS, Expectation, interval_fields
+from raftfast.runs.long_run.own_faults import Faults, choose_faults
+from raftfast.scenarios.scenario import Scenario
+from raftfast.sweeps.stalling_clusters import stored_crashes, stored_stalls
+
+if TYPE_CHECKING:
+    from raftfast.sweeps.results import SweepResult
+
+_POINTS_MAX = 96
+"""More points are sampled, because each running cluster takes a fraction of a second."""
+
+Points = Mapping[str, int]
+"""The points of one group, by their value of the compared key."""
+
+
+def sampled_groups[Group](groups: Sequence[Group], values: int, seed: int) -> list[Group]:
+    count = min(max(_POINTS_MAX // values, 2), len(groups))
+    return random.Random(seed).sample(groups, count)
+
+
+def with_group_clusters(
+    result: SweepResult,
+    compared: Compared,
+    groups: Sequence[Points],
+    jobs: int,
+    progress: Progress | None,
+) -> Compared:
+    """Measure the points of these groups, with the sweep's stalls or else with their own."""
+    spec = result.spec.with_code(result._codes)
+    by_group = [{value: spec.scenario(point) for value, point in one.items()} for one in groups]
+    faults = _faults(result, [scenario for one in by_group for scenario in one.values()])
+    if faults is None:
+        return compared
+    if len(groups) == 1:
+        return with_running_clusters(compared, by_group[0], faults, jobs, progress)
+
+    # Each group gets other random numbers, so that the errors of an average shrink.
+    sides = {
+        f"{number} {value}": scenario.replace(seed=(scenario.seed + number) % 2**64)
+        for number, scenarios in enumerate(by_group)
+        for value, scenario in scenarios.items()
+    }
+    size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH)
+    measured = dict(measure_clusters(sides, faults, size, jobs))
+    numbers = range(len(groups))
+    # A group counts only if all its values have figures, unless no group has them all.
+    complete = [
+        n for n in numbers if all(measured[f"{n} {value}"].expectation for value in groups[n])
+    ]
+    averaged = {
+        value: _averaged([measured[f"{number} {value}"] for number in complete or [0]])
+        for value in groups[0]
+    }
+    compared = with_prices(compared, by_group[0], faults, averaged)
+    return replace(compared, _priced_groups=len(complete) or 1)
+
+
+def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None:
+    stored = result.stall_options
+    if stored is None:
+        return choose_faults(scenarios)
+    return Faults(stored_stalls(stored), stored_crashes(stored), is_default=True)
+
+
+def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:
+    """Return the mean figures, with the confirming run that leaves the most doubt."""
+    expectations = [cluster.expectation for cluster in clusters if cluster.expectation]
+    if not expectations:
+        return clusters[0]
+    means: dict[str, Any] = {}
+    for field in fields(Expectation):
+        values = [getattr(expectation, field.name) for expectation in expectations]
+        means[field.name] = None if None in values else fmean(values)
+    for name in (*FAILOVERS, "needless_per_month"):
+        estimates = [(getattr(one, name), *one.interval(name)) for one in expectations]
+        below = math.hypot(*(value - low for value, low, _ in estimates)) / len(estimates)
+        above = math.hypot(*(high - value for value, _, high in estimates)) / len(estimates)
+        means |= interval_fields(name, means[name], means[name] - below, means[name] + above)
+    doubtful = next((cluster for cluster in clusters if cluster.evidence.open_run), clusters[0])
+    return doubtful._replace(
+        evidence=replace_fields(doubtful.evidence, expectation=Expectation(**means))
+    )

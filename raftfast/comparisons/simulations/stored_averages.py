@@ -1,0 +1,106 @@
+"""Averages the differences between many points of a sweep from its stored columns.
+
+Comparing two points' histograms takes milliseconds, which adds up to minutes in a large sweep. A
+*group* is the points that differ only in the compared key. It is *regular* if none of its trials is
+censored or unsafe, so that the columns have all that an average needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast.statistics.differences import UNKNOWN, Difference, quotient
+from raftfast.sweeps.analysis.decision.cells import Cells
+from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid
+
+if TYPE_CHECKING:
+    from raftfast.sweeps.results import SweepResult
+
+
+class _Differences(NamedTuple):
+    """Arrays with a row for each group and a column for each value. nan is unknown."""
+
+    value: Floats
+    reference: Floats
+    low: Floats
+    high: Floats
+
+
+class GroupGrid:
+    """The finished `points` of a sweep, with a row for each group and a column for each value."""
+
+    def __init__(self, result: SweepResult, by: str, points: Sequence[int]) -> None:
+        is_wanted = np.zeros(result.spec.size, dtype=bool)
+        is_wanted[points] = True
+        self._result = result
+        self.points, _ = arrange_grid(result.spec, [by], is_wanted)
+        self._cells = Cells(result, self.points)
+
+    def are_regular(self) -> Bools:
+        censored, violations = self._cells.columns(["censored", "violations"])
+        return np.asarray(~((censored > 0) | (violations > 0)).any(axis=1))
+
+    def extreme_rows(self, metrics: Iterable[str], reference: int, rows: Ints) -> set[int]:
+        """Return the rows with the clearest and the largest differences in either direction."""
+        extremes: set[int] = set()
+        for metric in metrics:
+            value, old, low, high = self._differences(metric, reference, rows)
+            with np.errstate(divide="ignore", invalid="ignore"):
+                sizes = (value - old) / (high - low), value / old
+            for size in map(np.nan_to_num, sizes):
+                extremes.update(
+                    rows[[size.max(axis=1).argmax(), size.min(axis=1).argmin()]].tolist()
+                )
+        return extremes
+
+    def unequal_rows(self, reference: int) -> set[int]:
+        """Return, for each value, a row in which its trials differ from the reference's, if any."""
+        (digests,) = self._result.table.columns(["digest"])
+        numbers = self._cells.of(np.unique(digests, return_inverse=True)[1], missing=-1)
+        return set((numbers != numbers[:, [reference]]).argmax(axis=0).tolist())
+
+    def averages(self, metric: str, reference: int, rows: Ints) -> list[Difference | None]:
+        """Return each value's mean difference over these rows, or None if a value is unknown."""
+        differences = self._differences(metric, reference, rows)
+        are_present = self.points[rows] != ABSENT
+        return [
+            _average(_Differences(*(array[is_present, column] for array in differences)))
+            for column, is_present in enumerate(are_present.T)
+        ]
+
+    def load(self, metrics: Iterable[str]) -> None:
+        names = [name for metric in metrics for name in (metric, *self._result.interval_of(metric))]
+        self._result.table.columns(names)  # This takes a single pass over the file.
+
+    def _differences(self, metric: str, reference: int, rows: Ints) -> _Differences:
+        value, low, high = (array[rows] for array in self._cells.estimates(metric))
+        old, old_low, old_high = (array[:, [reference]] for array in (value, low, high))
+        # The method of variance estimates recovery combines two intervals, even asymmetric ones.
+        below = np.hypot(value - low, old_high - old)
+        above = np.hypot(high - value, old - old_low)
+        change = value - old
+        return _Differences(
+            value, np.broadcast_to(old, value.shape), change - below, change + above
+        )
+
+
+def _average(differences: _Differences) -> Difference | None:
+    if not differences.value.size:
+        return None
+    means = [float(array.mean()) for array in differences]
+    value, reference, low, high = (None if np.isnan(mean) else mean for mean in means)
+    if value is None or reference is None:
+        return None
+    return Difference(
+        reference=reference,
+        value=value,
+        difference=value - reference,
+        ci95=(low, high),
+        p=1.0,  # The average of all groups derives its own p-value from the interval.
+        ratio=quotient(value, reference),
+        ratio_ci95=UNKNOWN,
+    )

@@ -1,0 +1,219 @@
+"""Asks the judge of running clusters about single points of a sweep. Workers run these methods."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from enum import IntEnum
+from typing import Any
+
+import numpy as np
+from msgspec.structs import replace
+
+from raftfast import engine
+from raftfast._util.limits import NS_PER_MS
+from raftfast.core import constants as c
+from raftfast.errors import RaftfastError
+from raftfast.runs.engine_config import engine_config
+from raftfast.runs.long_run import precision as precisions
+from raftfast.runs.long_run.evidence import Effort, Evidence
+from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
+from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.runs.long_run.limit import NEEDLESS_MAX
+from raftfast.runs.long_run.own_faults import scenario_crashes
+from raftfast.runs.long_run.rate import MonthlyRate
+from raftfast.runs.long_run.stall_tolerance import tolerated_stall_ms
+from raftfast.runs.long_run.stalls import assumed_stalls, faultless_with_stalls
+from raftfast.runs.margins import margin_ms
+from raftfast.runs.problem_rules import Depth
+from raftfast.runs.problems import assess
+from raftfast.runs.worker import Worker
+from raftfast.scenarios.diagnostics.running_cluster import has_memory
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.systems.problems import Severity
+from raftfast.scenarios.systems.round_trips import round_trip_ms
+from raftfast.scenarios.variations.shared_faults import without_fault
+from .specs.spec import Spec
+from .stalling_clusters import seeded_scenario, stored_crashes, stored_stalls
+from .storage.meta_table import STALL_METRICS, StallRecord
+from .storage.stall_columns import allows_rough
+from .subjects import point_subject
+
+_REJECTED_PER_MONTH = 2 * NEEDLESS_MAX
+"""Clearly above this rate of needless elections, a point may be measured with fewer stalls."""
+_FURTHER_TRIALS = 16_384
+
+
+class Stage(IntEnum):
+    """How thoroughly a point is measured. Each stage is an effort and a sample of the judge."""
+
+    NONE = 0
+    STABLE = 1  # Only the rate, from the smallest sample. A very high rate is not counted.
+    COUNTED = 2  # The same, but with a count of any rate.
+    ROUGH = 3  # All stall metrics, from a small sample.
+    PRECISE = 4  # All stall metrics, from the sample of `run`.
+    CONFIRMED = 5  # Only the rate, as precisely as the limit requires, with a confirming run.
+
+
+_EFFORTS = {
+    Stage.STABLE: Effort.GLANCE,
+    Stage.COUNTED: Effort.ROUGH,
+    Stage.ROUGH: Effort.PRECISE,
+    Stage.PRECISE: Effort.PRECISE,
+    Stage.CONFIRMED: Effort.SETTLED,
+}
+
+
+class PointJudge:
+    """Measures the points of `spec`, with the stall `options` that its results file stores.
+
+    Attributes:
+        has_stalls: Whether the options have stalls. Otherwise, the leader is assumed to pause for
+            one heartbeat interval a day.
+    """
+
+    def __init__(self, spec: Spec, options: Mapping[str, Any] | None) -> None:
+        self.spec = spec
+        self.options = options
+        self.has_stalls = options is not None and options["per_day"] != 0
+
+    @property
+    def exported_stage(self) -> Stage:
+        """The stage of the points in an export, unless they decide the recommendation."""
+        return Stage.ROUGH if allows_rough(self.spec) else Stage.PRECISE
+
+    def cluster(self, point: int) -> Scenario:
+        """Return a point's scenario with the sweep's stalls, and without a built-in scenario."""
+        return self._running(seeded_scenario(self.spec, point))
+
+    def measure(
+        self, point: int, stage: int, limit: float = NEEDLESS_MAX, share: float = 1.0
+    ) -> Evidence:
+        """`limit` and `share` are as for `ClusterJudge.measure`."""
+        try:
+            return self._measure(seeded_scenario(self.spec, point), Stage(stage), limit, share)
+        except RaftfastError as error:
+            return Evidence.of_error(error)
+
+    def current_lost_leases(self, point: int, kept_keys: Sequence[str]) -> float:
+        """Return the leases lost in a month if only these of a point's keys are set, or inf."""
+        try:
+            scenario = self.spec._scenario_with_only(point, kept_keys)
+            evidence = self._measure(scenario, Stage.PRECISE, NEEDLESS_MAX, share=1.0)
+            return evidence.figures.lost_leases_per_month or 0.0
+        except RaftfastError:  # The scenario may be valid only with the swept values.
+            return np.inf
+
+    def leader_problem(self, point: int) -> str:
+        """Return why the leaders that end a point's trials do not last, or ""."""
+        subject = point_subject(self.spec, point)
+        subject.depth = Depth.PROBE  # Allow the rules that simulate for a few milliseconds.
+        problem = assess({"": subject}, least=Severity.COLLAPSES).leader_problems.get("")
+        return problem.clause if problem else ""
+
+    def tolerated_ms(self, point: int, at_most_ms: float) -> float:
+        return tolerated_stall_ms(_as_started(seeded_scenario(self.spec, point)), at_most_ms)
+
+    def further_trials(self, point: int, metric: str) -> list[float]:
+        """Estimate a failover time from many trials. Return the time and its standard error."""
+        scenario = self.spec.simulated(point)
+        worker = Worker(engine_config(scenario), engine.name())
+        columns, _ = worker.run(scenario.seed, 0, _FURTHER_TRIALS)
+        times_ms = np.maximum(columns[c.COLUMN_ELECTION_MS], 0) / NS_PER_MS
+        if metric == "failover_p99_ms":
+            fraction_error = (0.01 / times_ms.size) ** 0.5
+            low_ms, p99_ms = np.quantile(times_ms, [0.99 - fraction_error, 0.99]).tolist()
+            return [p99_ms, p99_ms - low_ms]
+        if metric == "failover_tail_ms":
+            place = int((1 - TAIL) * times_ms.size)
+            start_ms = np.partition(times_ms, place)[place]
+            times_ms = start_ms + np.maximum(times_ms - start_ms, 0) / TAIL
+        return [float(times_ms.mean()), float(times_ms.std() / times_ms.size**0.5)]
+
+    def _running(self, scenario: Scenario) -> Scenario:
+        if self.options is None:
+            return _as_started(scenario)
+        return faultless_with_stalls(scenario, stored_stalls(self.options))
+
+    def _measure(self, scenario: Scenario, stage: Stage, limit: float, share: float) -> Evidence:
+        crashes = stored_crashes(self.options) if self.options else None
+        if crashes is None:
+            crashes = scenario_crashes(scenario)
+        cluster = self._running(scenario)
+        precision = self._precision(cluster, stage)
+        if self.has_stalls:
+            return ClusterJudge(cluster, crashes, precision).measure(
+                _EFFORTS[stage], limit, share=share
+            )
+        if stage not in (Stage.ROUGH, Stage.PRECISE):
+            judge = ClusterJudge(cluster, crashes, precision, assumed_stalls(cluster))
+            return judge.measure(_EFFORTS[stage], limit, share=share)
+        # The assumed pauses would make the long trials that time the failovers many times slower.
+        evidence = ClusterJudge(cluster, crashes, precision).measure(_EFFORTS[stage])
+        if evidence.flaw or _tolerates_short_pause(cluster):
+            return evidence
+        paused = self._measure(scenario, Stage.STABLE, limit, share)
+        return paused if paused.flaw else _with_pauses(evidence, paused)
+
+    def _precision(self, cluster: Scenario, stage: Stage) -> precisions.Precision:
+        if stage < Stage.ROUGH:
+            return precisions.QUICK
+        if stage == Stage.CONFIRMED:
+            return precisions.DEFAULT if self.has_stalls else precisions.VERDICT
+        precision = precisions.DEFAULT
+        if stage == Stage.ROUGH:
+            precision = precisions.SCREENING
+            if has_memory(cluster):  # In a shorter cluster, a strategy would have learnt less.
+                precision = precision._replace(episodes_max=precisions.DEFAULT.episodes_max)
+        return precision._replace(rejected_per_month=_REJECTED_PER_MONTH)
+
+
+def _tolerates_short_pause(cluster: Scenario) -> bool:
+    _, longest_poll_ms = cluster.timeouts.poll_ms
+    delay_ms = cluster.timeouts.heartbeat_ms + round_trip_ms(cluster) + longest_poll_ms
+    return delay_ms < margin_ms(cluster)
+
+
+def _with_pauses(evidence: Evidence, paused: Evidence) -> Evidence:
+    """Add the elections that the assumed pauses have caused in another measurement."""
+    rate = evidence.rate
+    added = paused.rate.from_stalls
+    if paused.effort == Effort.GLANCE:  # It has stopped before it could tell the causes apart.
+        added = max(paused.rate.value - rate.value, 0)
+    rate = rate._replace(value=rate.value + added, low=rate.low + added, high=rate.high + added)
+    return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
+
+
+def _as_started(scenario: Scenario) -> Scenario:
+    """Remove what describes only the trials: a built-in scenario, and the servers' first terms."""
+    if any(layer.fault for layer in scenario.description.base):
+        scenario = without_fault(scenario)
+    if scenario.cluster.terms:
+        scenario = scenario.replace(terms=[1] * scenario.cluster.nodes)
+    return scenario
+
+
+def stall_values(evidence: Evidence) -> list[float]:
+    """Return the STALL_COLUMNS of a measurement that has timed the failovers."""
+    expectation = evidence.figures
+    values: list[float] = []
+    for name in STALL_METRICS:
+        values += [getattr(expectation, name), *expectation.interval(name)]
+    return values
+
+
+def stall_outcome(evidence: Evidence, stage: Stage) -> StallRecord | str:
+    """Return a measurement as a results file's columns keep it, or the reason why it has failed."""
+    if evidence.flaw:
+        return evidence.flaw.text
+    return StallRecord(stall_values(evidence), is_rough=stage == Stage.ROUGH)
+
+
+def stored_evidence(values: Sequence[float]) -> Evidence:
+    """Return the evidence that has these STALL_COLUMNS."""
+    fields: dict[str, Any] = {"outage_ms_per_month": 0.0}
+    for place, name in enumerate(STALL_METRICS):
+        fields |= interval_fields(name, *values[3 * place : 3 * place + 3])
+    expectation = Expectation(**fields)
+    low, high = expectation.interval("needless_per_month")
+    rate = MonthlyRate(expectation.needless_per_month, low, high)
+    return Evidence(Effort.PRECISE, rate, expectation=expectation)

@@ -1,0 +1,174 @@
+"""The columns of a sweep's *stall metrics*: the failovers and needless elections of its points.
+
+A point is measured when its values are first read, and the file keeps them. The values do not
+depend on earlier queries: the *contenders*, which decide the sweep's own recommendation, have the
+precise values that the sweep has stored, and all other points have *rough* values from a small
+sample.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from raftfast import engine
+from raftfast.scenarios.strategies.named_strategies import is_code, timeouts_strategy_name
+from raftfast.sweeps.specs.spec import Spec
+from .meta_table import STALL_COLUMNS, StallRecord, are_requested
+from .store import Store
+
+_ROUGH_TRIALS_MAX = 10_000  # More trials than the default ask for precision.
+_EXPORTED_POINTS_MAX = 400
+"""This many rough measurements take the compiled engine a few seconds."""
+_SLOW_DIVISOR = 8
+"""A measurement is at least this much slower if it is precise, interpreted, or has slow writes."""
+_MISSING = [math.nan] * len(STALL_COLUMNS)
+
+Measure = Callable[[Sequence[int]], Iterator[dict[int, StallRecord | str]]]
+"""Yields the stall metrics of some points, or the reasons why they have none, a batch at a time."""
+
+
+def allows_rough(spec: Spec) -> bool:
+    return spec.trials <= _ROUGH_TRIALS_MAX
+
+
+def has_code(spec: Spec) -> bool:
+    return any(is_code(spec.table("timeouts", point).strategy) for point in spec.strategy_points())
+
+
+def missing_code(spec: Spec) -> list[str]:
+    """Return the names of the strategies whose code is not loaded."""
+    points = [point for point in spec.strategy_points() if lacks_code(spec, point)]
+    names = (timeouts_strategy_name(spec.table("timeouts", point)) or "" for point in points)
+    return list(dict.fromkeys(names))
+
+
+def lacks_code(spec: Spec, point: int) -> bool:
+    timeouts = spec.table("timeouts", point)
+    # A results file refers to a user's strategy as NAME@HASH, but does not store its code.
+    return is_code(timeouts.strategy) and timeouts.code is None
+
+
+class _Stored(NamedTuple):
+    """What a revision of the file holds, and what this reader has added."""
+
+    revision: object
+    records: dict[int, StallRecord]
+    problems: dict[int, str]
+
+
+class StallColumns:
+    """Reads the stall metrics of a results file, and has the missing ones measured.
+
+    Attributes:
+        options: The stalls and crashes, or None if the trials judge the sweep.
+    """
+
+    def __init__(self, store: Store, codes: Mapping[str, Any], measure: Measure) -> None:
+        self._store = store
+        self._codes = codes
+        self._measure = measure
+        self._stored = _Stored(None, {}, {})
+        store.meta.note_stalls()
+        self.options = store.meta.stalls()
+
+    @cached_property
+    def spec(self) -> Spec:
+        return self._store.spec()
+
+    @cached_property
+    def is_stored_only(self) -> bool:
+        """Whether the sweep itself had to measure all points."""
+        return bool(self.options) and (self._store.meta.is_outdated() or has_code(self.spec))
+
+    @cached_property
+    def is_final(self) -> bool:
+        """Whether nothing can be added to the stored values, for lack of their model or code."""
+        if not self.is_stored_only:
+            return False
+        return self._store.meta.is_outdated() or bool(
+            missing_code(self.spec.with_code(self._codes))
+        )
+
+    @cached_property
+    def are_exported(self) -> bool:
+        """Whether an export has these columns even if the user does not name them."""
+        if self.options is None:
+            return False
+        if are_requested(self.options) or self.is_stored_only:
+            return True
+        # Count all points, because the result must not depend on what earlier queries have stored.
+        has_writes = any(kind.scenario.writes_per_s for kind in self.spec.kinds)
+        slowdowns = has_writes, not allows_rough(self.spec), engine.name() == engine.PYTHON
+        return bool(self.spec.size <= _EXPORTED_POINTS_MAX / _SLOW_DIVISOR ** sum(slowdowns))
+
+    @cached_property
+    def contenders(self) -> dict[int, list[float]]:
+        return self._store.meta.precise_metrics()
+
+    @cached_property
+    def has_rough_points(self) -> bool:
+        return any(self.are_rough(range(self.spec.size)))
+
+    def are_rough(self, points: Iterable[int]) -> Iterator[bool]:
+        """Yield whether each point has rough values, or will have them once it is measured."""
+        records = self.stored().records
+        will_be_rough = allows_rough(self.spec) and not self.is_final
+        for point in points:
+            record = self._record(records, point)
+            is_rough = record.is_rough if record else will_be_rough
+            yield is_rough and point not in self.contenders
+
+    def settled_points(self) -> list[int]:
+        """Return the points that have stall metrics, or a reason why they have none."""
+        stored = self.stored()
+        return [*stored.records, *stored.problems]
+
+    def count_missing(self) -> int:
+        """Return the number of finished points that lack stall metrics, and cannot get them now."""
+        if not self.is_final:
+            return 0
+        (points,) = self._store.columns(["point"])
+        return len(set(points) - self.stored().records.keys() - self.contenders.keys())
+
+    def column(self, name: str, points: Sequence[int]) -> list[float | None]:
+        position = STALL_COLUMNS.index(name)
+        numbers = (values[position] for values in self.values(points))
+        return [None if math.isnan(number) else number for number in numbers]
+
+    def values(self, points: Sequence[int]) -> list[list[float]]:
+        """Return the STALL_COLUMNS of these finished points, and measure the missing ones."""
+        _, records, problems = self.stored()
+        missing = [
+            point
+            for point in points
+            if not (point in self.contenders or point in problems or self._record(records, point))
+        ]
+        if missing and not self.is_final:
+            for outcomes in self._measure(missing):
+                for point, outcome in outcomes.items():
+                    if isinstance(outcome, str):
+                        problems[point] = outcome
+                    else:
+                        records[point] = outcome
+                self._store.meta.offer_stall_outcomes(outcomes)
+        unknown = StallRecord(_MISSING, is_rough=False)
+        return [
+            self.contenders.get(point) or records.get(point, unknown).values for point in points
+        ]
+
+    def stored(self) -> _Stored:
+        revision = self._store.file.revision()
+        if revision != self._stored.revision:
+            meta = self._store.meta
+            self._stored = _Stored(revision, meta.stall_records(), meta.stall_problems())
+        return self._stored
+
+    def _record(self, records: Mapping[int, StallRecord], point: int) -> StallRecord | None:
+        """Return a point's record, unless it is rough although the sweep now has more trials."""
+        record = records.get(point)
+        if record and record.is_rough and not (allows_rough(self.spec) or self.is_final):
+            return None
+        return record

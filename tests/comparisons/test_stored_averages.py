@@ -1,0 +1,64 @@
+"""`compare --by` on many pairs: averages from the stored columns, and sampled running clusters."""
+
+import pytest
+
+import raftfast
+from raftfast.comparisons.simulations import group_clusters
+from raftfast.comparisons.simulations.sweep_points import averages, compare_points
+from raftfast.output.reports.compare.report import ComparisonReport
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as run_command
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not HAS_COMPILED, reason="needs half a million trials"),
+    pytest.mark.filterwarnings("ignore::raftfast.Notice"),
+]
+
+VARY = {"election.low": list(range(150, 600, 10)), "nodes": [3, 5, 7], "latency": [1, 5, 10, 20]}
+
+
+@pytest.mark.parametrize("limit_ms", [60_000, 2500], ids=["whole", "censored"])
+@pytest.mark.parametrize("by", ["nodes", "latency"])
+def test_the_stored_columns_give_the_averages_of_the_single_pairs(by, limit_ms):
+    with raftfast.sweep("paper", vary=VARY, trials=1000, limit_ms=limit_ms, jobs=1) as result:
+        assert result["censored"].any() == (limit_ms == 2500)
+        exact = compare_points(result, by, only_shown=True)
+        quick = compare_points(result, by, only_shown=True, only_averages=True)
+    assert len(quick.pairs) < 0.75 * len(exact.pairs)
+    for one, other in zip(averages(exact), averages(quick), strict=True):
+        rows = {row.metric: row for row in other.rows}
+        for row in exact.shown_rows(one):
+            assert rows[row.metric].value == pytest.approx(row.value, rel=1e-3)
+            (low, high), (quick_low, quick_high) = row.ci95, rows[row.metric].ci95
+            assert (quick_low is None, quick_high is None) == (low is None, high is None)
+            if low is None or high is None:
+                continue
+            assert quick_high - quick_low == pytest.approx(high - low, rel=0.15)
+    first_paragraphs = [str(ComparisonReport(one).document()) for one in (exact, quick)]
+    count = f"averages over {540 // len(VARY[by])} groups"
+    assert all(count in text for text in first_paragraphs)
+
+
+def test_the_running_cluster_leads_whatever_else_varies(tmp_path):
+    sweep = "sweep etcd -L election-timeout=500,2000 -L latency=1,5,20 -n 200 -o s.db"
+    run_command(*sweep.split(), "--stalls", "1/day", "--stall-ms", "100..1500", cwd=tmp_path)
+    text = run_command("compare", "s.db", "--by", "election-timeout", cwd=tmp_path).stdout
+    assert "needless" in text.split("\n\n")[1] and "averages over all 3 groups" in " ".join(
+        text.split()
+    )
+    with raftfast.SweepResult.open(tmp_path / "s.db") as result:
+        short, long = raftfast.compare(result, by="election-timeout").prices
+        expected = result["needless_per_month"][:3].mean()
+    assert short.expectation.needless_per_month == pytest.approx(expected, rel=0.1)
+    assert long.expectation.needless_per_month < 0.1
+
+
+def test_loss_adds_the_rate_of_a_seeded_sample_of_the_groups(monkeypatch):
+    monkeypatch.setattr(group_clusters, "_POINTS_MAX", 4)
+    vary = {"loss": [0, 0.2], "latency": [1, 2, 3, 4, 5]}
+    with raftfast.sweep("paper", vary=vary, trials=200, jobs=1) as result:
+        first, second = (raftfast.compare(result, by="loss") for _ in range(2))
+    assert first.prices == second.prices
+    text = " ".join(str(first).split())
+    assert "needless elections" in text and "a sample of 2 of the 5 groups" in text

@@ -1,0 +1,147 @@
+"""The search finds the winner of measuring every point precisely, whatever the sweep's size."""
+
+import random
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.sweeps.analysis.recommender import Search
+from raftfast.sweeps.analysis.verification.questions import Need, Topic
+from raftfast.sweeps.point_judge import PointJudge, Stage
+from tests.conftest import HAS_COMPILED
+from tests.support.command import raftfast as run_command
+from tests.support.examples import seeds
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not HAS_COMPILED, reason="needs years of stalls"),
+    pytest.mark.filterwarnings("ignore::raftfast.Notice"),
+]
+
+PAUSES = {"do": "pause", "who": "leader", "every_ms": "1 day", "for_ms": "100..1500"}
+ETCD = {"preset": "etcd", "nodes": 3, "scenario": {"event": [PAUSES]}}
+
+
+def random_sweep(rng):
+    """Return the arguments of a sweep in which some timeouts are too short."""
+    vary = {"latency": rng.sample([1, 5, 20], 2)}
+    preset = rng.choice(["paper", "etcd"])
+    if preset == "etcd":
+        vary["election-timeout"] = list(range(1000, 2600, 200))
+        vary["heartbeat-interval"] = [100, 200]
+        median_ms = rng.uniform(250, 450)
+    else:
+        vary["election.low"] = list(range(200, 650, 75))
+        vary["election.ratio"] = [1.5, 2]
+        vary["strategy"] = rng.sample(["uniform", "slots", "adaptive", "quick-retry"], 2)
+        median_ms = rng.uniform(50, 110)
+    stalls = 1, {"lognormal": [median_ms, 0.7]}
+    trials = rng.choice([100, 1000])
+    return {
+        "spec": preset,
+        "vary": vary,
+        "stalls": stalls,
+        "trials": trials,
+        "seed": rng.randrange(99),
+    }
+
+
+def all_precise(search):
+    cells = np.argwhere(search.known.is_usable).tolist()
+    return [Need(Topic.CLUSTER, row, column, Stage.PRECISE) for row, column in cells]
+
+
+@pytest.mark.parametrize("seed", seeds(3))
+def test_the_winner_is_as_good_as_that_of_measuring_every_point(monkeypatch, seed):
+    with raftfast.sweep(**random_sweep(random.Random(seed)), jobs=1) as result:
+        found = result.recommend()
+        monkeypatch.setattr(Search, "_stored_needs", all_precise)
+        exact = result.recommend()
+    assert exact.is_precise.all()
+    assert found.is_precise[found.winner].all()
+    assert not found.is_precise.all()
+    assert exact.qualifies(found.winner)
+    assert exact.regret(found.winner) <= exact.regret(exact.winner) + 0.02
+
+
+def test_hopeless_points_change_no_advice():
+    pauses = {**PAUSES, "every_ms": "2 days", "for_ms": {"p50": 150, "p99": 1200}}
+    base = {"heartbeat_ms": 50, "pre_vote": "on", "scenario": {"event": [pauses]}}
+    answers = []
+    for last_ms in 850, 900, 5000:
+        vary = {"election.low": list(range(400, last_ms + 1, 50))}
+        vary["election.ratio"] = [1.1, 1.25, 1.5, 2, 3]
+        with raftfast.sweep({"base": base, "sweep": vary, "trials": 500}, jobs=1) as result:
+            answers.append(result.recommend().rows(1))
+            strict = result.recommend(where="needless_per_month<0.5").rows(1)[0]
+            assert strict["recommended"] and strict["needless_per_month"] < 0.5
+    names = "timeouts.election_ms.low", "timeouts.election_ms.ratio", "failover_tail_ms"
+    assert len({tuple(row[name] for name in names) for (row,) in answers}) == 1
+
+
+def test_the_first_sample_is_not_biased_against_a_long_memory():
+    tables = {"base": {"preset": "paper", "strategy": "adaptive", "timer": "boot"}}
+    spec = raftfast.Spec.from_dict({**tables, "sweep": {"seed": list(range(12))}})
+    judge = PointJudge(spec, {"per_day": 1, "for_ms": {"lognormal": [100, 0.8]}, "crashes": 1})
+    means_ms = [
+        np.mean([judge.measure(point, stage).figures.failover_ms for point in range(12)])
+        for stage in (Stage.ROUGH, Stage.PRECISE)
+    ]
+    assert means_ms[0] == pytest.approx(means_ms[1], rel=0.04)
+
+
+@pytest.mark.parametrize("latencies", [2, 17])
+def test_each_group_gets_a_stable_recommendation(latencies):
+    vary = {"election-timeout": [500, 1000, 2000], "latency": list(range(1, latencies + 1))}
+    with raftfast.sweep({"base": ETCD, "sweep": vary, "trials": 200}, jobs=1) as result:
+        rows = result.top(per="latency")
+        assert [row["election-timeout"] for row in rows] == [2000] * latencies
+        for row in rows[:2]:
+            alone = result.recommend(where=f"latency={row['latency']}").rows(1)[0]
+            assert row["failover_tail_ms"] == alone["failover_tail_ms"]
+
+
+def test_each_group_keeps_the_safeguards(tmp_path):
+    sweep = "sweep etcd -L election-timeout=500,1000,2000 -L latency=1,5 -n 200 -o s.db"
+    run_command(*sweep.split(), cwd=tmp_path)
+    text = run_command("top", "s.db", "--per", "latency", cwd=tmp_path).stdout
+    assert "all with election-timeout = 1000" in text
+    assert "the current election-timeout = 1000 sets the minimum" in " ".join(text.split())
+
+
+def test_a_frontier_has_each_configuration_in_its_worst_condition():
+    vary = {"election.low": [300, 400, 500], "persist_ms": [1, 50]}
+    with raftfast.sweep("paper", vary=vary, stalls=(1, (100, 600)), trials=200, jobs=1) as result:
+        rows = result.top("failover_ms", frontier="needless_per_month")
+        assert [row["election.low"] for row in rows] == [300, 400, 500]
+        for name in "failover_ms", "needless_per_month":
+            worst = result[name].reshape(3, 2).max(axis=1)
+            assert [row[name] for row in rows] == worst.tolist()
+
+
+@pytest.mark.parametrize("timeouts", [[2000, 4000, 6000, 8000], [2000, 8000]])
+def test_a_timeout_that_loses_the_clients_leases_does_not_qualify(timeouts):
+    base = {**ETCD, "scenario": {"event": [{**PAUSES, "for_ms": "500..9000"}]}}
+    tables = {"base": {**base, "clients": {"lease": "kubernetes"}}, "trials": 200}
+    with raftfast.sweep({**tables, "sweep": {"election-timeout": timeouts}}, jobs=1) as result:
+        found = result.recommend()
+        text = " ".join(str(found).split())
+        assert found.setting is None
+        assert text.startswith("No configuration keeps both its leader and the clients' leases.")
+        assert "The closest is election-timeout = 8000, but its clients lose" in text
+        lenient = result.recommend(where="needless_per_month<=100")
+        assert lenient.qualifies(0) and lenient.qualifies(len(timeouts) - 1) is False
+
+
+def test_an_outdated_sweep_with_stalls_is_not_simulated_again(monkeypatch, tmp_path):
+    options = {"stalls": (1, (200, 500)), "shard": (1, 1), "trials": 100, "jobs": 1}
+    vary = {"election-timeout": [1000, 2000]}
+    raftfast.sweep("etcd", tmp_path / "s.db", vary=vary, **options).close()
+    monkeypatch.setattr("raftfast.sweeps.storage.meta_table.RESULTS_VERSION", "99")
+    for name in "measure", "tolerated_ms", "leader_problem":
+        monkeypatch.setattr(PointJudge, name, lambda *_: pytest.fail("simulated"))
+    with raftfast.SweepResult.open(tmp_path / "s.db") as result:
+        text = str(result.recommend())
+        assert text.startswith("Use election-timeout = 1000") and "tolerates" not in text
+        assert result.top(per="election-timeout", where="needless_per_month<1")

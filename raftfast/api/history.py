@@ -103,8 +103,9 @@ def _check_metrics(metrics: Sequence[str]) -> None:
     for name in map(single_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
-        if name == thresholds.NEEDLESS:
-            raise InputError(f"{name}: a baseline does not store this rate", key="--metrics")
+        if name in thresholds.CLUSTER_METRICS:
+            problem = "a history shows only the trials; use a metric such as election_ms.mean"
+            raise InputError(f"{name}: {problem}", key="--metrics")
 
 
 def _is_from_baseline(version: Version) -> bool:

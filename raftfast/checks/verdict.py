@@ -7,7 +7,7 @@ from typing import Any
 
 from raftfast._util.displayed import Displayed
 from raftfast._util.wording import joined
-from .advice import upgrade_advice
+from .advice import cluster_advice, upgrade_advice
 from .check_run import CheckRun
 from .result import CHANGED, CheckResult
 
@@ -110,6 +110,7 @@ class Verdict(Displayed):
             if column := times.other_column:
                 yield f"{times.title}: not read from column {column}, as the baseline was"
         yield from upgrade_advice(report)
+        yield from cluster_advice(report)
         if report.may_be_corrected:
             yield "since the baseline, raftfast corrected results that CHANGELOG.md lists"
         for part in report.checked:

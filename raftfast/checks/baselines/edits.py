@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import PurePath
+from typing import Any
 
 from raftfast.errors import InputError
 from raftfast.scenarios.loading.layers import merge_layers
 from raftfast.scenarios.scenario import Scenario
-from raftfast.scenarios.schema import STRATEGY
+from raftfast.scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts
+from raftfast.scenarios.strategies.named_strategies import timeouts_strategy_name
 from raftfast.scenarios.systems.setting_values import in_force
 from raftfast.scenarios.values.user_values import SETTINGS, Layer
 from raftfast.sweeps.specs.key_changes import KeyChange
-from .record import Record, record_differences
+from .record import SAMPLE_KEYS, Record, key_differences, record_differences
+
+_UNIFORM = "uniform"
 
 
 def describe_changes(
@@ -21,9 +26,43 @@ def describe_changes(
     """Yield each changed key with a description such as "election-timeout 1000 -> 500".
 
     If a changed setting of the real system, such as etcd's election-timeout, determines some keys,
-    the setting is named instead of those keys.
+    the setting is named instead of those keys. Other keys that follow from an edit are omitted too.
     """
-    return _described(scenario, before, scenario.given_settings, changes)
+    changes = list(changes)
+    keys = [change.key for change in changes if isinstance(change, KeyChange) and not change.note]
+    following = _following_keys(scenario, before, keys)
+    edits = [one for one in changes if isinstance(one, str) or one.key not in following]
+    old_name, new_name = _strategy_name(before.scenario), scenario.strategy or _UNIFORM
+    for key, text in _described(scenario, before, scenario.given_settings, edits):
+        is_renamed = key == STRATEGY and key in keys and old_name != new_name
+        yield key, f"strategy {old_name} -> {new_name}" if is_renamed else text
+
+
+def _following_keys(scenario: Scenario, before: Record, changed: Sequence[str]) -> set[str]:
+    """Return the changed keys that get their old values back if another edit is undone."""
+    edited = [key for key in changed if key not in SAMPLE_KEYS]
+    if len(edited) < 2:
+        return set()
+    following: set[str] = set()
+    if STRATEGY in edited and _strategy_name(before.scenario) != (scenario.strategy or _UNIFORM):
+        following.update(key for key in changed if key.startswith((FORMULA, PARAMETERS)))
+    # A key that the user states is the likelier cause, and a strategy sets the most other keys.
+    for cause in sorted(edited, key=lambda key: (not scenario.is_given(key), key != STRATEGY)):
+        if cause in following:
+            continue
+        old_value = before.scenario.get(cause)
+        if cause == STRATEGY:
+            old_value = old_value or before.scenario.get(FORMULA) or _UNIFORM
+        with suppress(InputError):  # A baseline has only a hash of a file or of code.
+            undone = scenario.replace(**{cause: old_value})
+            remaining = {change.key for change in key_differences(undone, before)}
+            following |= set(edited) - remaining - {cause}
+    return following
+
+
+def _strategy_name(stored: Mapping[str, Any]) -> str:
+    timeouts = Timeouts(strategy=stored.get(STRATEGY), formula=stored.get(FORMULA))
+    return timeouts_strategy_name(timeouts) or _UNIFORM
 
 
 def describe_edits(before: Record, after: Record, scenario: Scenario | None) -> list[str]:

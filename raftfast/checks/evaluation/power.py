@@ -9,6 +9,7 @@ from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import (
     ALL,
     BREACHED,
+    CLUSTER_METRICS,
     DIGEST,
     OK,
     THROUGHPUT,
@@ -22,6 +23,8 @@ from raftfast.comparisons.elections import CHANGES
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate, unrestricted_name
 from raftfast.statistics.metric import Metric
 
+_OTHER_METRICS = (*PAIRWISE_METRICS, *CLUSTER_METRICS, THROUGHPUT, ALL)
+"""These metrics are no statistics of a measurement of the trials."""
 _INSENSITIVE = 0.2
 """A test is insensitive if its interval exceeds the threshold by this fraction of the baseline."""
 
@@ -126,7 +129,7 @@ def slowdown_results_by_column(results: Sequence[CheckResult]) -> dict[str, list
     """Group the results of slowdown thresholds by their measurement, such as election_ms."""
     groups: dict[str, list[CheckResult]] = {}
     for result in results:
-        if result.metric in (*PAIRWISE_METRICS, THROUGHPUT, ALL) or is_rate(result.metric):
+        if result.metric in _OTHER_METRICS or is_rate(result.metric):
             continue
         if result.threshold and limits_slowdown(result.threshold) and result.status != UNCHECKED:
             column = Metric.of(result.metric).column

@@ -17,9 +17,10 @@ from raftfast.comparisons.result import Compared
 from raftfast.comparisons.running_clusters import with_prices, with_running_clusters
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
-from raftfast.runs.long_run.expectation import FAILOVERS, Expectation, interval_fields
+from raftfast.runs.long_run.expectation import Expectation, interval_fields
 from raftfast.runs.long_run.own_faults import Faults, choose_faults
 from raftfast.scenarios.scenario import Scenario
+from raftfast.statistics.metric import FAILOVERS
 from raftfast.sweeps.stalling_clusters import stored_crashes, stored_stalls
 
 if TYPE_CHECKING:

@@ -20,11 +20,10 @@ from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
 from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
 from raftfast.comparisons.simulations.sweep_points import averaged_rows
-from raftfast.runs.long_run.expectation import FAILOVERS
 from raftfast.runs.result import Result
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.statistics.estimate import Estimate
-from raftfast.statistics.metric import Metric
+from raftfast.statistics.metric import FAILOVERS, Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes
 from .many_sides import Row, draw_many_sides
 from .style import (

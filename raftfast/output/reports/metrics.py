@@ -27,9 +27,8 @@ from raftfast.comparisons.metrics import (
 from raftfast.comparisons.result import PairwiseResult, by_metric
 from raftfast.comparisons.simulations.winner import side_costs
 from raftfast.comparisons.verdicts import percent
-from raftfast.runs.long_run.expectation import FAILOVERS
 from raftfast.statistics.differences import ALPHA
-from raftfast.statistics.metric import RATE, Metric
+from raftfast.statistics.metric import FAILOVERS, RATE, Metric
 from .descriptions import Finding
 from .document import CodeText, Medium, Strong, Table
 

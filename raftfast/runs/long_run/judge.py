@@ -22,11 +22,12 @@ from raftfast.errors import NoLeaderError, UnmeasurableError
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.loading.consistency import has_timely_heartbeats
 from raftfast.scenarios.scenario import Scenario
+from raftfast.statistics.metric import FAILOVERS
 from . import precision as precisions
 from .collapse import find_collapse
 from .confirming_run import confirming_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
-from .expectation import FAILOVERS, Expectation
+from .expectation import Expectation
 from .hazards import missed_causes, network_may_depose
 from .limit import NEEDLESS_MAX
 from .player import HEARTBEATS_MAX, Player, episodes

@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 import raftfast
-from raftfast.checks.evaluation import needless
+from raftfast.checks.evaluation import own_cluster
 from raftfast.checks.templates import timeout_gate
 from raftfast.cli import main
 from raftfast.runs.long_run import judge
@@ -35,7 +35,7 @@ def pauses(for_ms, who="leader"):
 def checked(limit=1, **keys):
     """Return the exit code with --strict, and the result of the threshold."""
     verdict = raftfast.check("paper", thresholds=f"{RATE}<={limit}", strict=True, trials=9, **keys)
-    return verdict.exit_code, verdict.results[0]
+    return verdict.exit_code, next(one for one in verdict.results if one.metric == RATE)
 
 
 @pytest.mark.parametrize(("limit", "code"), [(28, 3), (33, 0)])
@@ -105,14 +105,8 @@ def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
     assert (code, result.value) == (3, pytest.approx(60, abs=3))
 
 
-@pytest.mark.parametrize("text", ["<= +1", "<= +5%", ">= 1", "+-1", "<= 5%"])
-def test_only_an_absolute_upper_threshold_is_accepted(text):
-    with pytest.raises(raftfast.InputError, match='like "<= 1"'):
-        raftfast.check("paper", thresholds={RATE: text})
-
-
 def test_history_says_that_it_cannot_track_the_rate():
-    with pytest.raises(raftfast.InputError, match="does not store"):
+    with pytest.raises(raftfast.InputError, match="only the trials"):
         raftfast.history(metrics=RATE)
 
 
@@ -187,9 +181,9 @@ def test_the_interpreted_backend_gets_no_limit_that_takes_minutes(options, has_l
 )
 def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, sizes):
     cluster = raftfast.Scenario.of("etcd", nodes=3, writes_per_s=200, persist_ms=disk)
-    own = needless.own_judge(cluster)
+    own = own_cluster.own_judge(cluster)
     with mock.patch.object(own, "_estimate", wraps=own._estimate) as measured:
-        needless.settled_rate(own, limit)
+        own_cluster.settled_rate(own, limit)
     assert [call.args[0] for call in measured.call_args_list] == sizes
 
 

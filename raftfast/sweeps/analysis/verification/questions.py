@@ -332,7 +332,7 @@ def _figure_needs(known: Knowledge, row: int, is_precise: bool) -> list[Need]:
     if not (known.setup.may_measure and known.setup.needs_figures):
         return []
     stage = Stage.PRECISE if is_precise else Stage.ROUGH
-    return _cells(known, row, range(known.stages.shape[1]), stage)
+    return _cells(known, row, range(len(known.stages[row])), stage)
 
 
 def _counting_needs(known: Knowledge, row: int) -> list[Need]:

@@ -1,4 +1,4 @@
-"""Breaks a text into lines, but never between a number and its unit."""
+"""Breaks a text into lines, but never between a number and its unit or its noun."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from typing import Any
 
 _UNIT = r"(?:%|(?:[nuµm]?s|min|h|ppm|[kKMG]i?B|(?:second|minute|hour|day|week|month|year)s?)\b)"
 _NO_BREAK = "\N{NO-BREAK SPACE}"
-_BEFORE_UNIT = re.compile(rf"(?<=\d)[ {_NO_BREAK}](?={_UNIT})")
+_NUMBERED = r"(?:(?<=\bseed)|(?<=\bpoint)|(?<=\bserver)|(?<=\btrial))"
+_UNBROKEN = re.compile(rf"(?:(?<=\d)[ {_NO_BREAK}](?={_UNIT})|{_NUMBERED}[ {_NO_BREAK}](?=\d))")
 
 
 def wrap(text: str, width: int, **options: Any) -> list[str]:
     """Return the lines, with ordinary spaces. The options are passed to `textwrap.wrap`."""
-    lines = textwrap.wrap(_BEFORE_UNIT.sub(_NO_BREAK, text), width, **options)
-    return [_BEFORE_UNIT.sub(" ", line) for line in lines]
+    lines = textwrap.wrap(_UNBROKEN.sub(_NO_BREAK, text), width, **options)
+    return [_UNBROKEN.sub(" ", line) for line in lines]
 
 
 def fill(text: str, width: int, **options: Any) -> str:
@@ -23,4 +24,4 @@ def fill(text: str, width: int, **options: Any) -> str:
 
 def split_at_breaks(text: str) -> list[str]:
     """Split a text at the spaces where a line may end."""
-    return re.split(rf"(?!{_BEFORE_UNIT.pattern}) ", text)
+    return re.split(rf"(?!{_UNBROKEN.pattern}) ", text)

@@ -44,7 +44,7 @@ def with_running_clusters(
 ) -> Compared:
     """Simulate each side with stalls and crashes. Ctrl-C keeps the sides that have finished."""
     if isinstance(progress, DetailedProgress):
-        progress.begin("running clusters")
+        progress.begin("simulated crashes")
     else:
         progress = None  # A plain function counts only trials.
     finished: dict[str, RunningCluster] = {}

@@ -3,24 +3,43 @@
 from __future__ import annotations
 
 import math
+from statistics import NormalDist
 from typing import TYPE_CHECKING
 
-from raftfast.statistics.differences import UNKNOWN, Difference, quotient
-from raftfast.statistics.estimate import Estimate, is_clearly_below
+from raftfast.runs.long_run.limit import RARE_RATE
+from raftfast.statistics.differences import ALPHA, UNKNOWN, Difference, quotient
+from raftfast.statistics.estimate import is_clearly_below
 from raftfast.statistics.intervals import Z
+from raftfast.statistics.metric import FAILOVERS
 from .metric_rows import Comparison
 from .verdicts import direction
 
 if TYPE_CHECKING:
     from raftfast.runs.long_run.expectation import Expectation
 
+MEAN, TAIL, P99 = FAILOVERS
+RATE = "needless_per_month"
 _WORDED_LIKE = {
-    "failover_ms": "election_ms.mean",
-    "failover_tail_ms": "election_ms.mean",
-    "failover_p99_ms": "election_ms.mean",
-    "needless_per_month": "leader_changes.mean",
+    MEAN: "election_ms.mean",
+    TAIL: "election_ms.mean",
+    P99: "election_ms.mean",
+    RATE: "leader_changes.mean",
 }
 """The figures of a running cluster, each with a metric of the trials that has the same words."""
+
+
+def is_lower(
+    first: Expectation, other: Expectation, figure: str, band: float, sides: int = 2
+) -> bool:
+    """Return whether a test shows a difference beyond the `band`.
+
+    Its level is corrected for all figures of all pairs of the `sides` (Bonferroni).
+    """
+    if figure == RATE and other.needless_per_month < RARE_RATE:
+        return False
+    tests = len(_WORDED_LIKE) * max(math.comb(sides, 2), 1)
+    widening = NormalDist().inv_cdf(1 - ALPHA / 2 / tests) / Z
+    return is_clearly_below(first._estimate(figure), other._estimate(figure), band, widening)
 
 
 def running_rows(reference: Expectation, side: Expectation, band: float) -> list[Comparison]:
@@ -32,7 +51,6 @@ def _row(figure: str, reference: Expectation, side: Expectation, band: float) ->
     old_low, old_high = reference.interval(figure)
     new_low, new_high = side.interval(figure)
     change = new - old
-    # The margins add up as in `is_clearly_below`, which also decides the report's headline.
     below = math.hypot(new - new_low, old_high - old)
     above = math.hypot(new_high - new, old - old_low)
     margin = below if change > 0 else above
@@ -40,7 +58,7 @@ def _row(figure: str, reference: Expectation, side: Expectation, band: float) ->
     interval = change - below, change + above
     ratio = quotient(new, old)
 
-    verdict = words = _verdict(reference._estimate(figure), side._estimate(figure), band)
+    verdict = words = _verdict(reference, side, figure, band)
     if verdict in ("lower", "higher"):
         difference = Difference(
             reference=old, value=new, difference=change, ci95=interval, p=p, ratio=ratio
@@ -62,9 +80,9 @@ def _row(figure: str, reference: Expectation, side: Expectation, band: float) ->
     )
 
 
-def _verdict(reference: Estimate, side: Estimate, band: float) -> str:
-    if is_clearly_below(side, reference, band):
+def _verdict(reference: Expectation, side: Expectation, figure: str, band: float) -> str:
+    if is_lower(side, reference, figure, band):
         return "lower"
-    if is_clearly_below(reference, side, band):
+    if is_lower(reference, side, figure, band):
         return "higher"
-    return "same" if side == reference else "undecided"
+    return "same" if side._estimate(figure) == reference._estimate(figure) else "undecided"

@@ -14,6 +14,7 @@ from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import PARAMETERS
 from raftfast.scenarios.strategies import named_strategies
 from raftfast.scenarios.strategies.formulas import names_in
+from .accepted import follows_range, has_fixed_ratio
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)
@@ -130,6 +131,8 @@ def _bounds(scenario: Scenario, environment: Scenario, wanted: Bounds) -> Bounds
     declared = {RATIO: _RATIOS}
     for name, interval in (named.bounds if named else {}).items():
         declared[RATIO if name == "ratio" else f"{PARAMETERS}.{name}"] = interval
+    if has_fixed_ratio(scenario) and follows_range(scenario):
+        del declared[RATIO]  # No setting of the system could give another one.
     used = [f"{PARAMETERS}.{name}" for name in scenario.parameters]
     if named or not timeouts.formula or names_in(timeouts.formula) & {"high_ms", "uniform_ms"}:
         used.insert(0, RATIO)

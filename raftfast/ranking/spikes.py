@@ -15,7 +15,7 @@ from raftfast.scenarios.scenario import Scenario
 from .bracket import Bracket
 from .fit import SCALE, Fitted, highest_scale
 
-_SHARE = 1 / 4  # Each confirming run gets this fraction of a command's budget.
+SHARE = 1 / 4  # Each confirming run gets this fraction of a command's budget.
 _STEP = 1.4
 _RESOLUTION = 1.1
 
@@ -33,7 +33,7 @@ def outlast_spikes(
     first = judge_at(fitted.saved_scale)
     if SPIKES not in missed_causes(first.cluster):
         return fitted
-    evidence = first.measure(Effort.SETTLED, limit, share=_SHARE).required()
+    evidence = first.measure(Effort.SETTLED, limit, share=SHARE).required()
     if not (evidence.run and evidence.run.elections):
         return fitted._replace(open_run=evidence.open_run)
 
@@ -48,7 +48,7 @@ def outlast_spikes(
         if not bracket.low < scale < bracket.high or scale > highest:
             break
         judge = judge_at(scale)
-        evidence = judge.measure(Effort.SETTLED, limit, share=_SHARE).required()
+        evidence = judge.measure(Effort.SETTLED, limit, share=SHARE).required()
         if evidence.meets(limit):
             bracket.high = scale
             passing = judge
@@ -59,7 +59,7 @@ def outlast_spikes(
         expectation = evidence.rate.added_to(fitted.expectation)
         return fitted._replace(expectation=expectation, problem=problem)
 
-    evidence = passing.measure(Effort.SETTLED, limit, share=_SHARE)  # The judge has kept its run.
+    evidence = passing.measure(Effort.SETTLED, limit, share=SHARE)  # The judge has kept its run.
     longer = Fitted.of(bracket.high, passing, size)
     expectation = evidence.rate.added_to(longer.expectation)
     return longer._replace(expectation=expectation, open_run=evidence.open_run)

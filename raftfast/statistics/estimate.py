@@ -54,11 +54,13 @@ def between(
     return estimate
 
 
-def is_clearly_below(first: Estimate, other: Estimate, fraction: float) -> bool:
+def is_clearly_below(
+    first: Estimate, other: Estimate, fraction: float, widening: float = 1.0
+) -> bool:
     """Return whether `other` exceeds `first` by a fraction of it, beyond their margins of error."""
     if first.value is None or first.high is None or other.value is None or other.low is None:
         return False
-    margin = math.hypot(first.high - first.value, other.value - other.low)
+    margin = widening * math.hypot(first.high - first.value, other.value - other.low)
     return other.value - first.value > margin + fraction * first.value
 
 

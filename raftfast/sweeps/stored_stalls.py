@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from raftfast._util.error_messages import Origin
+from raftfast._util.outputs import inherited_descriptor
 from raftfast._util.type_aliases import FilePath
 from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.values.distributions import parse
@@ -63,6 +64,8 @@ def kept_stalls(
 
 
 def _stored_stalls(path: FilePath | None) -> dict[str, Any] | None:
+    if path is not None and inherited_descriptor(path) is not None:
+        return None  # The sweep refuses such a stream with a better message.
     store = open_existing(path)
     if store is None:
         return None

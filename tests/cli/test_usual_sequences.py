@@ -1,6 +1,5 @@
 """Commands that users run one after another keep working with the new defaults."""
 
-import csv
 from pathlib import Path
 
 import pytest
@@ -32,12 +31,6 @@ def test_given_stalls_replace_the_stall_metrics_that_nobody_asked_for():
     assert succeed("export later.db") == succeed("export first.db")
     other_stalls = "sweep later.db --stalls 2/day --stall-ms 2500"
     assert run_cli(*other_stalls.split(), cwd=Path.cwd()).returncode == 2
-
-
-def test_the_default_limit_of_top_moves_no_column():
-    succeed("sweep etcd -L election-timeout=3000,4000 --stalls 1/day --stall-ms 500 -n 20 -o s.db")
-    header = next(csv.reader(succeed("top s.db --per election-timeout --format csv").splitlines()))
-    assert header.index("failover_ms") < header.index("needless_per_month")
 
 
 def test_a_workflow_uses_the_baseline_of_its_check_even_if_another_check_shares_it():

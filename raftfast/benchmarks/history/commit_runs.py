@@ -14,8 +14,8 @@ from raftfast.comparisons.elections import CENSORED, MINIMUM, is_known
 from raftfast.comparisons.measurements.election_files import joined_elections
 from raftfast.readers.folders import as_runs
 from raftfast.readers.method import Method
-from raftfast.statistics.metric import Metric, full_metric
-from .result import BenchmarkTrend, benchmark_trends
+from raftfast.statistics.metric import full_metric
+from .result import BenchmarkTrend
 from .trends import best_points
 
 
@@ -121,47 +121,6 @@ def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
         steps=remap_steps(trend.steps),
         processor_changes=remap_steps(trend.processor_changes),
         outliers=[spans[version].start for version in trend.outliers],
-    )
-
-
-def add_file_trends(joined: Sequence[Trend], file_trends: Sequence[BenchmarkTrend]) -> list[Trend]:
-    """Add the trends of the unmerged files, because scripts depend on their names and metrics.
-
-    These trends get the steps and the verdict of the `joined` runs, whose minimum is less noisy.
-    """
-    names = {trend.benchmark: trend.name for trend in file_trends}
-    by_benchmark = {trend.benchmark: trend for trend in benchmark_trends(joined)}
-    tracked = {(trend.benchmark, trend.metric) for trend in benchmark_trends(joined)}
-    kept: list[Trend] = []
-    for trend in file_trends:
-        joined_trend = by_benchmark.get(trend.benchmark)
-        if joined_trend is None or joined_trend.limit or (trend.benchmark, trend.metric) in tracked:
-            continue
-        kept.append(
-            _copy_verdict(trend, joined_trend) if Metric.of(trend.metric).is_time else trend
-        )
-    for trend_of_runs in joined:
-        name = trend_of_runs.name
-        if isinstance(trend_of_runs, BenchmarkTrend):
-            name = names.get(trend_of_runs.benchmark, name)
-        kept.append(replace(trend_of_runs, name=name))
-    return kept
-
-
-def _copy_verdict(trend: BenchmarkTrend, source: BenchmarkTrend) -> BenchmarkTrend:
-    step_versions = {step.version for step in source.steps}
-    steps = [
-        HistoryStep(after.version, before.value, after.value)
-        for before, after in pairwise(trend.points)
-        if after.version in step_versions
-    ]
-    return replace(
-        trend,
-        steps=steps,
-        step_ranges=source.step_ranges,
-        is_drift=source.is_drift,
-        verdict=source.verdict,
-        is_shown=False,
     )
 
 

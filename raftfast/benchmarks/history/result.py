@@ -23,7 +23,6 @@ class BenchmarkTrend(Trend):
         benchmark: The name of the benchmark.
         is_default: Whether a benchmark's metric is tracked by default rather than on request.
         limit: The check file's threshold that a benchmark must breach to count as changed, if any.
-        is_shown: False if the trend appears only in CSV and JSON.
         step_ranges: For the version of a step, the first and the last version that could have
             caused it, if other processors ran the versions in between.
         converted_first: If the first and the last version ran on different processors, the time
@@ -35,7 +34,6 @@ class BenchmarkTrend(Trend):
     benchmark: str = ""
     is_default: bool = False
     limit: str = ""
-    is_shown: bool = True
     step_ranges: Mapping[int, tuple[int, int]] = field(default_factory=dict)
     converted_first: float | None = None
     count_unit: str = ""

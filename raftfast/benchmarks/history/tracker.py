@@ -27,7 +27,7 @@ from raftfast.comparisons.measurements.election_files import match_series
 from raftfast.comparisons.metrics import is_rate
 from raftfast.errors import Notice
 from raftfast.readers.times.moved_tests import with_latest_paths
-from .commit_runs import add_file_trends, expand_to_files, mark_reruns, merge_reruns
+from .commit_runs import expand_to_files, mark_reruns, merge_reruns
 from .processor_steps import without_processor_changes
 from .result import BenchmarkHistory, BenchmarkTrend, benchmark_trends, other_trends
 from .trends import noise_between_runs, run_trends, slowdown_thresholds, trend_verdict, with_steps
@@ -46,8 +46,6 @@ class BenchmarkTracker(Tracker):
         all_notes = [*notes, *_notes(versions, trends)]
         if len(versions) < len(files):  # Reruns were merged, but the result has an entry per file.
             trends = [expand_to_files(trend, files) for trend in trends]
-            # Users' scripts may look up the unmerged files' trends by name and metric, so add them.
-            trends = add_file_trends(trends, benchmark_trends(self.trends(files)))
         return BenchmarkHistory(source, with_edits(files, self.checklist), trends, all_notes)
 
     @property

@@ -20,7 +20,7 @@ class BenchmarkHistoryReport(HistoryReport):
 
     @property
     def _benchmarks(self) -> list[BenchmarkTrend]:
-        return [trend for trend in benchmark_trends(self.history.trends) if trend.is_shown]
+        return benchmark_trends(self.history.trends)
 
     @property
     def _tabled(self) -> Sequence[Trend]:
@@ -42,12 +42,6 @@ class BenchmarkHistoryReport(HistoryReport):
 
     def _leading(self) -> Trend | None:
         return super()._leading() or worst_slowdown(self._benchmarks)
-
-    def _drawn(self) -> list[Trend]:
-        trends = self.history.trends
-        return [
-            trend for trend in trends if not isinstance(trend, BenchmarkTrend) or trend.is_shown
-        ]
 
     def _points_legend(self, trends: Sequence[Trend]) -> str:
         versions = self.history.versions

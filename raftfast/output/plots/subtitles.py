@@ -1,4 +1,4 @@
-"""The subtitle of a comparison's or a ranking's plot: what was simulated, and the risks."""
+"""The subtitle of a comparison's or a ranking's plot: what was simulated."""
 
 from __future__ import annotations
 
@@ -11,8 +11,6 @@ from .style import add_subtitle, first_sentences, has_given_axes, style
 
 _PARAGRAPH_MAX = 300
 """The number of characters in about three lines."""
-_PARAGRAPHS_MAX = 6
-"""A warning for each of many compared scenarios would leave little room for the plot."""
 
 
 @style()
@@ -21,9 +19,7 @@ def with_subtitle(figure: Figure, paragraphs: Sequence[str]) -> Figure:
         return figure
     shown = [
         shorten(first_sentences(paragraph, _PARAGRAPH_MAX), _PARAGRAPH_MAX)
-        for paragraph in paragraphs[:_PARAGRAPHS_MAX]
+        for paragraph in paragraphs
     ]
-    if len(paragraphs) > _PARAGRAPHS_MAX:
-        shown.append("The report has further warnings.")
     add_subtitle(figure, shown)
     return figure

@@ -26,7 +26,7 @@ from raftfast.comparisons.metrics import (
 )
 from raftfast.comparisons.result import PairwiseResult, by_metric
 from raftfast.comparisons.simulations.winner import side_costs
-from raftfast.comparisons.verdicts import percent
+from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import FAILOVERS, RATE, Metric
 from .descriptions import Finding
@@ -248,7 +248,32 @@ def _clause(row: Comparison, main_time: str) -> _Clause:
         if main_time == "unavailable_ms":  # Such a trial can have several elections.
             subject = "the first election is"
         return _Clause(subject, _MEANS.get(metric.statistic, f"{{}} at {metric.statistic}"))
-    return _CLAUSES.get(row.metric, _Clause(f"the verdict on {row.metric} is", '"{}"'))
+    if row.metric in _CLAUSES:
+        return _CLAUSES[row.metric]
+    if row.metric in PAIRWISE_METRICS:
+        return _Clause("an election" if metric.statistic == "hazard_ratio" else "a trial is", "{}")
+    return _Clause(f"{_subject(metric)} is", _size(row))
+
+
+def _subject(metric: Metric) -> str:
+    noun = _noun(metric)
+    if metric.column == RATE:
+        return f"the rate of {noun}"
+    statistic = metric.statistic.replace("_", " ")
+    if metric.column in _NAMED_TIMES:
+        return f"the {statistic} {noun}"
+    return f"the {statistic} of {noun}"
+
+
+def _size(row: Comparison) -> str:
+    """Return a phrase such as "3 times as long" or "12 % lower"."""
+    is_time = Metric.of(row.metric).is_time
+    if row.ratio is not None and row.ratio >= 2:
+        return f"{times_as(row.ratio)} {'long' if is_time else 'high'}"
+    comparative = row.verdict
+    if is_time:
+        comparative = "longer" if row.verdict == "higher" else "shorter"
+    return f"{percent(abs(row.ratio - 1))} {comparative}" if row.ratio else comparative
 
 
 def _noun(metric: Metric) -> str:
@@ -428,13 +453,25 @@ class SideTable:
         first_metric = self.metrics[0]
         first_column = self.columns[first_metric]
         if first_column.winner is not None:
+            sentences[0] += self._lead(first_metric)
             return Finding(" ".join(sentences[:2]), begins_with_name=True)
         if 1 < len(first_column.tied) <= _TIED_MAX:
             names = [self.names[side] for side in first_column.tied]
             opening = f"{joined(names, 'or')} has {_superlatives([first_metric])}."
+            opening += self._lead(first_metric)
             return Finding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
         opening = f"There is no clear winner for {listed([first_metric], in_prose=True)}."
         return Finding(" ".join([opening, *sentences[:1]]))
+
+    def _lead(self, metric: str) -> str:
+        """Return a sentence on the distance from the best side to the best clearly worse one."""
+        column = self.columns[metric]
+        order = sorted(range(len(self.names)), key=column.costs.__getitem__)
+        worse = [side for side in order if not column.marks[side] and column.costs[side] < math.inf]
+        best, other = (column.values[side] for side in (order[0], (worse or order)[0]))
+        if not (worse and other) or best is None:
+            return ""
+        return f" The lead over {self.names[worse[0]]} is {percent(abs(1 - best / other))}."
 
 
 def _column_order(metric: str, main_time: str, compared: Collection[str]) -> tuple[int, ...]:

@@ -7,13 +7,11 @@ from typing import Any
 
 from raftfast._util.units import DAY_MS, MONTH_DAYS
 from raftfast._util.wording import plural, time
+from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.scenarios.keys.notation import as_typed
 
 DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 365.25}
 """The number of days in each unit of a rate."""
-RARE_RATE = 0.005
-"""A rate is written as "hardly any" if it is below this many events per month (or per year, for
-yearly rates)."""
 _PERCENTAGE_FROM = 0.01
 """Time without a leader is written as a percentage once it reaches this fraction of the total."""
 

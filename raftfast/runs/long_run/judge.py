@@ -50,7 +50,7 @@ class ClusterJudge:
     Of the cluster's events, only the repeated stalls count, and `stalls` replaces them.
 
     Attributes:
-        progress: A function to call after each trial. Its total is 0, which means unknown.
+        progress: A function to call with the crashes so far. Its total is 0, which means unknown.
     """
 
     progress: Progress | None = None

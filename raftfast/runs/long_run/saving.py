@@ -1,4 +1,4 @@
-"""Makes the months that `tune` and `rank` save affordable for a plain run.
+"""Makes the months that `tune` saves affordable for a plain run.
 
 A plain run simulates the clients' writes, which can take a thousand times as long as the stalls.
 """

@@ -9,9 +9,6 @@ from raftfast.statistics.uncensored import ENDS
 
 METRICS = summary.METRICS
 
-LATER_METRICS = METRICS[METRICS.index("committed_ms") + 1 :]
-"""The metrics whose columns follow all others in an export, so that no released column moves."""
-
 PERCENTILES = {**intervals.PERCENTILES, "p99.99": 0.9999}
 """The quantiles that a point reports for every metric. Unlike a run, a point also reports p99.99,
 because a point may have many more trials."""

@@ -94,7 +94,7 @@ def listed_rows(
     order = decision.order[among[decision.order]]
     leading = list(islice(similar.distinct(order), max_rows))
     if recommendation.winner is None:
-        return leading
+        return with_current(recommendation, leading, max_rows)
 
     worst_regrets = np.fmax.reduce(decision.regrets, axis=1)
     is_faster = ~decision.qualifies & (worst_regrets < worst_regrets[recommendation.winner])
@@ -103,7 +103,14 @@ def listed_rows(
         faster.insert(0, named)
     reserved = islice(similar.distinct(faster), max_rows // 3)
     rows = list(dict.fromkeys([*reserved, *leading]))[:max_rows]
+    rows = with_current(recommendation, rows, max_rows)
 
     top = [row for row in rows if is_faster[row] or row == named]
     top.sort(key=lambda row: np.nanmean(decision.regrets[row]))
     return [*top, *(row for row in rows if row not in top)]
+
+
+def with_current(recommendation: SweepRecommendation, rows: list[int], max_rows: int) -> list[int]:
+    """Add the row of the current setting, if need be in place of the last one."""
+    current = recommendation.current
+    return rows if current is None or current in rows else [*rows[: max_rows - 1], current]

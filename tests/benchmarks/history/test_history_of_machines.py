@@ -235,4 +235,4 @@ def test_a_short_history_allows_for_the_noise_between_runs(levels_ms, steps):
 def test_a_rerun_does_not_turn_the_jumps_between_runners_into_steps():
     levels_ms = [2.4 if runner == "s" else 2.0 for runner in "fffssffsfssfsffsssffsffs"]
     found = write_summaries(levels_ms, commits=[1, *range(1, 24)])
-    assert not any(trend.steps for trend in found.trends if trend.is_shown)
+    assert not any(trend.steps for trend in found.trends)

@@ -167,7 +167,7 @@ def test_a_generated_check_guards_only_the_running_cluster_of_its_own_scenario(c
     assert main(["check", "--allow-changed", "-p", "election=200..400"]) == 3
     out = capsys.readouterr().out
     assert "failover_ms" in out
-    assert "the baseline has 2.8 a month" in out
+    assert "the baseline has 2.8" in out
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "api.compare.compare", "ranking.api.rank"
 POINTS, TOP = (
     "comparisons.simulations.sweep_points.compare_points",
-    "output.reports.sweep.best_points.best_points",
+    "sweeps.analysis.best_points.Query.__init__",
 )
 READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
 MEASURE = "harness.api.measure"

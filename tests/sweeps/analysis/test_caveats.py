@@ -124,7 +124,7 @@ def test_rows_claim_only_what_was_checked_and_measured():
         [True, True, False, 0, 100, 1],
         [False, True, True, pytest.approx(0.01), 101, 2],
         [False, True, False, pytest.approx(0.5), None, 3],
-        [False, None, False, pytest.approx(1), 200, 4],
+        [False, True, False, pytest.approx(1), 200, 4],
         [False, False, False, None, 50, 0],
     ]
 

@@ -70,7 +70,7 @@ def test_an_unfinished_iteration_does_not_block_the_sweep(path, monkeypatch):
 
 @pytest.mark.parametrize(
     "options",
-    [{}, pytest.param({"stalls": (1, (100, 200))}, marks=pytest.mark.slow)],
+    [{}, pytest.param({"stalls": (1, (100, 200)), "shard": (1, 1)}, marks=pytest.mark.slow)],
     ids=["trials", "stalls"],
 )
 def test_a_sweep_waits_for_the_reader_of_another_program(path, monkeypatch, options):

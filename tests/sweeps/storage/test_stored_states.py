@@ -48,8 +48,8 @@ def stored_states(spec, path, options, rng):
     writing, take = ResultsFile.writing, plan.Plan.take
 
     @contextmanager
-    def copying(store, *arguments):
-        with writing(store, *arguments):
+    def copying(store, *arguments, **keywords):
+        with writing(store, *arguments, **keywords):
             yield
         if (key := contents(path)) not in states:
             states[key] = path.with_stem(f"{path.stem}-{len(states)}")
@@ -131,7 +131,7 @@ def test_interrupted_stalls_say_how_to_resume(tmp_path):
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt, match=r"metrics of 1 of 4 points .* to resume"):
-        raftfast.sweep(SHORT, tmp_path / "a.db", progress=interrupt, **STALLS)
+        raftfast.sweep(SHORT, tmp_path / "a.db", progress=interrupt, shard=(1, 1), **STALLS)
 
 
 def test_a_sweep_that_leaves_points_unfinished_fails(monkeypatch):

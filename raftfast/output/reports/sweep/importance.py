@@ -20,12 +20,14 @@ from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
 from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.export import as_text
 
 if TYPE_CHECKING:
     from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
     from raftfast.sweeps.analysis.importance import Importance
 
+_HAZARDS = ("network.", "node.", "scenario.writes_per_s")
 _UNSURE = "~"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
@@ -129,10 +131,15 @@ def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
     measured = _measured(ranking)
     notes = []
     top = _clearest_effect(ranking)
+
+    def may_matter(key: str) -> bool:
+        """A tail or a little loss hardly delays a failover, but can cause needless elections."""
+        return key in suggested or (key.startswith(_HAZARDS) and ranking.by != NEEDLESS)
+
     negligible = [
         _names(effect.best)
         for effect in measured
-        if effect.negligible and effect is not top and set(effect.keys).isdisjoint(suggested)
+        if effect.negligible and effect is not top and not any(map(may_matter, effect.keys))
     ]
     if top and negligible:
         notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")

@@ -20,7 +20,6 @@ from raftfast.sweeps.analysis.decision.regret import ADVISED_GAIN
 from raftfast.sweeps.analysis.next_sweep import (
     Gap,
     Rejected,
-    gaps_to_invalid,
     lacks_stability,
     limiting_lease,
     open_edges,
@@ -91,10 +90,9 @@ class NextValues:
     def _gaps(self) -> list[Gap]:
         if self.refinement:
             return self.refinement.gaps
-        if self.rejected and self.rejected.gap:
-            return [self.rejected.gap]
-        winner = self.recommendation.winner
-        return [] if winner is None else list(gaps_to_invalid(self.recommendation, winner))[:1]
+        if self.recommendation.is_default:  # --refine has found no value that could win.
+            return []
+        return [self.rejected.gap] if self.rejected and self.rejected.gap else []
 
     @property
     def suggested_keys(self) -> list[str]:

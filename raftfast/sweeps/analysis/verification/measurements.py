@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from itertools import batched, compress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 import numpy as np
@@ -31,13 +31,13 @@ from raftfast.sweeps.point_judge import (
     stall_values,
     stored_evidence,
 )
+from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.stalling_clusters import EqualClusters
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, StallRecord
+from raftfast.sweeps.storage.stall_columns import StallColumns
+from raftfast.sweeps.storage.sweep_file import SweepFile
 from raftfast.version import VERSION
 from .cluster_runs import ClusterRuns, Task
-
-if TYPE_CHECKING:
-    from raftfast.sweeps.columns import SweepColumns
 
 _STORED_AT_ONCE = 500  # A query that is killed loses at most this many points of an export.
 
@@ -56,10 +56,11 @@ def measuring(point: int, stage: Stage, *arguments: float) -> Task:
 class Measurements:
     """The measurements of one results file. `results` works only within `session`."""
 
-    def __init__(self, result: SweepColumns) -> None:
-        self._result = result
-        self._stalls = result.table.stalls
-        self.judge = PointJudge(result.spec.with_code(result._codes), self._stalls.options)
+    def __init__(self, file: SweepFile, stalls: StallColumns, spec: Spec, jobs: int | None) -> None:
+        self._file = file
+        self._stalls = stalls
+        self._jobs = jobs
+        self.judge = PointJudge(spec, stalls.options)
         self._equal = EqualClusters(self.judge.spec, self._stalls.options)
         self._runs: ClusterRuns | None = None
 
@@ -71,14 +72,14 @@ class Measurements:
             return
         count = len(self._known)
         try:
-            with ClusterRuns(self.judge, self._result._jobs, progress, self._known) as self._runs:
+            with ClusterRuns(self.judge, self._jobs, progress, self._known) as self._runs:
                 yield
         finally:
             self._runs = None
             if len(self._known) > count:
                 # Unlike msgspec, the module json can write inf.
                 stored = msgspec.to_builtins(_Stored(self._origin, self._known))
-                self._result.keep_measurements(json.dumps(stored))
+                self._file.keep_measurements(json.dumps(stored))
 
     def results(self, tasks: Sequence[Task]) -> list[Any]:
         assert self._runs is not None
@@ -112,7 +113,7 @@ class Measurements:
         """Yield the stall metrics of these points in batches, or the reasons why they have none."""
         stage = self.judge.exported_stage
         # The file keeps these results in its columns, so they are not added to `_known`.
-        with ClusterRuns(self.judge, self._result._jobs, progress, dict(self._known)) as runs:
+        with ClusterRuns(self.judge, self._jobs, progress, dict(self._known)) as runs:
             runs.total = len(points)
             for batch in batched(points, _STORED_AT_ONCE, strict=False):
                 tasks = [self._shared(measuring(point, stage)) for point in batch]
@@ -167,13 +168,13 @@ class Measurements:
         hashes = sorted(code.current_hash() for code in codes if code.is_python)
         options = json.dumps(self.judge.options, sort_keys=True)
         # The length of a confirming run depends on the backend.
-        return [VERSION, self._result.fingerprint, options, engine.name(), *hashes]
+        return [VERSION, self._file.fingerprint, options, engine.name(), *hashes]
 
     @cached_property
     def _known(self) -> dict[str, Any]:
         """The results by the name of their task, beginning with the stored ones if they apply."""
         with suppress(RaftfastError, ValueError, RecursionError):
-            stored = msgspec.convert(json.loads(self._result.measurements()), _Stored)
+            stored = msgspec.convert(json.loads(self._file.measurements()), _Stored)
             if stored.origin == self._origin:
                 return stored.results
         return {}

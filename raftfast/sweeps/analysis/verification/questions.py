@@ -126,6 +126,8 @@ def report_needs(
     explained = rejected.row if rejected else first
     on_terminal, on_page = _shown(known, recommendation, rejected.row if rejected else None, listed)
     named = [first, explained, *decision.tied[:_TIES_NAMED]]
+    if recommendation.current is not None:
+        named.append(recommendation.current)
     if decision.best_clear_pass is not None:
         named.append(decision.best_clear_pass)
     if decision.borderline_fail:

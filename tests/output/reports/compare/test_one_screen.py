@@ -110,7 +110,7 @@ def test_compare_measures_repeated_stalls_or_says_that_its_trials_omit_them():
     assert OMITS_STALLS in printed(f"compare {variants} -p on=followed")
     assert "needless elections" in printed(f"compare {variants} -p on=committed")
     printed(f"sweep {variants} -L nodes=3,5 -o a.db")
-    assert f"{OMITS_STALLS}; `raftfast top` counts them" in printed("compare a.db --by election")
+    assert "needless elections" in printed("compare a.db --by election")
     with raftfast.SweepResult.open("a.db") as stored:
         assert "needless" in str(stored.recommend())
     assert OMITS_STALLS not in printed("compare a.db --by election --where nodes=3")

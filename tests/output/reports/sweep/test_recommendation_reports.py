@@ -384,7 +384,7 @@ def test_the_fault_is_called_scenario_in_frames_rows_and_a_dry_run(folder, fault
     [("k3s", True), ("pd", True), ("etcd -p clients.lease=patroni", True), ("etcd", False)],
 )
 def test_a_timeout_that_loses_leases_is_rejected(tmp_path, rough_rates, system, is_rejected):
-    cluster = f"{system} -p nodes=3 --stalls 1/month --stall-ms 100..200"
+    cluster = f"{system} -p nodes=3 -p stop.limit_ms=10min --stalls 1/month --stall-ms 100..200"
     printed(tmp_path, f"sweep {cluster} -L election.low=1000,40000 -n 20 -o s.db")
     text = words(printed(tmp_path, "top s.db -n 2"))
     assert "Use election_ms = 1000..2000" in text

@@ -1,0 +1,79 @@
+"""Words the trade-off between failover and needless elections, as far as tests have shown it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from raftfast.comparisons.prices import Price
+from raftfast.comparisons.running_rows import MEAN, RATE, TAIL, is_lower
+from raftfast.comparisons.verdicts import percent
+from raftfast.output.reports.rates import following_rate_text, rate_text
+
+
+@dataclass(frozen=True)
+class TradeOff:
+    """The sides that keep a leader, with the reference first. `band` is a negligible fraction."""
+
+    prices: Sequence[Price]
+    label: Callable[[str], str]
+    band: float
+
+    def headline(self) -> str:
+        """Compare the fastest side that nothing beats with the side that tells the most."""
+        by_speed = sorted(self.prices, key=lambda price: price.expectation.failover_ms)
+        best = next((price for price in by_speed if not price.beaten_by), by_speed[0])
+        by_rate = sorted(self.prices, key=lambda price: price.expectation.needless_per_month)
+        calmer = [price for price in by_rate if self._is_lower(price, best, RATE)]
+        for other in (*calmer, self.prices[0], *by_speed):
+            if finding := self._difference(best, other):
+                return finding
+        for other in by_speed:
+            if finding := self._tail_difference(best, other) or self._tail_difference(other, best):
+                return finding
+        return "No difference was found in the failovers or in the needless elections."
+
+    def _is_lower(self, first: Price, other: Price, figure: str) -> bool:
+        return is_lower(first.expectation, other.expectation, figure, self.band, len(self.prices))
+
+    def _difference(self, first: Price, other: Price) -> str:
+        if self._is_lower(other, first, MEAN):
+            first, other = other, first
+        is_sooner = self._is_lower(first, other, MEAN)
+        if not is_sooner and self._is_lower(other, first, RATE):
+            first, other = other, first
+        rates_differ = self._is_lower(first, other, RATE) or self._is_lower(other, first, RATE)
+        name, other_name = self.label(first.name), self.label(other.name)
+        if is_sooner:
+            sooner = f"{name} fails over {_gain(first, other, MEAN)} sooner than {other_name}"
+            if rates_differ:
+                return f"{sooner}, with {_rates(first, other)}{_spikes(first, other)}."
+            return f"{sooner}, and the needless elections do not clearly differ."
+        if rates_differ:
+            rates = f"{_rates(first, other)} with {other_name}{_spikes(first, other)}"
+            return f"{name} has {rates}, and the mean failovers do not clearly differ."
+        return ""
+
+    def _tail_difference(self, first: Price, other: Price) -> str:
+        if not self._is_lower(first, other, TAIL):
+            return ""
+        return (
+            f"With {self.label(first.name)}, the slowest 10 % of failovers end "
+            f"{_gain(first, other, TAIL)} sooner than with {self.label(other.name)}. The means and "
+            "the needless elections do not clearly differ."
+        )
+
+
+def _gain(first: Price, other: Price, figure: str) -> str:
+    return percent(1 - getattr(first.expectation, figure) / getattr(other.expectation, figure))
+
+
+def _rates(first: Price, other: Price) -> str:
+    own, others = (price.expectation.needless_per_month for price in (first, other))
+    return f"{rate_text(own, 'needless election')} instead of {following_rate_text(others, own)}"
+
+
+def _spikes(*prices: Price) -> str:
+    """Spikes can only add elections, so they put only the lower rate in doubt."""
+    calmer = min(prices, key=lambda price: price.expectation.needless_per_month)
+    return ", apart from latency spikes" if calmer.omits_spikes else ""

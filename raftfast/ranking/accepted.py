@@ -1,0 +1,120 @@
+"""Turns a fitted factor into values that the real system accepts, and measures these values.
+
+A factor scales the timeouts alone. A real setting may come in steps, have limits, or change the
+heartbeats as well.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+
+from msgspec import structs
+
+from raftfast.errors import InputError
+from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.expectation import Expectation
+from raftfast.runs.long_run.hazards import SPIKES, missed_causes
+from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.scenarios.keys.scaling import scaled
+from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.schema import Protocol, Timeouts
+from raftfast.scenarios.strategies.named_strategies import all_strategies, has_custom_timeouts
+from raftfast.scenarios.systems.settings import election_setting
+from raftfast.scenarios.variations.timeout_setting import (
+    SettingValues,
+    TimeoutSetting,
+    lease_setting,
+)
+from .bracket import SLOPE
+from .fit import SCALE, Fitted
+from .spikes import SHARE
+
+_ATTEMPTS = 6
+_GROWTH = (1.02, 2.0)
+"""A value that misses the limit is followed by one that is larger by a factor in this range."""
+
+
+def follows_range(scenario: Scenario) -> bool:
+    """Return whether the range sets the timeouts. A user's own formula or code may ignore it."""
+    return scenario.strategy in all_strategies() or not has_custom_timeouts(scenario.timeouts)
+
+
+def has_fixed_ratio(scenario: Scenario) -> bool:
+    """Return whether a real system derives both ends of its range from one setting."""
+    declared = scenario.declared_settings
+    has_second_end = any(setting.part for setting in declared.values())
+    return election_setting(declared) in scenario.settings and not has_second_end
+
+
+def needs_code(advised: Scenario, environment: Scenario) -> bool:
+    """Return whether a strategy, or a searched ratio, is more than a real system's settings."""
+    timeouts = advised.timeouts
+    has_own_rule = has_custom_timeouts(timeouts) or timeouts.code is not None
+    has_other_ratio = has_fixed_ratio(environment) and not has_fixed_ratio(advised)
+    return (
+        has_own_rule
+        or has_other_ratio
+        or advised.protocol.priority != environment.protocol.priority
+    )
+
+
+def with_accepted_values(
+    scenario: Scenario, fitted: Fitted, limit: float, crashes: float, size: int
+) -> Fitted:
+    """Add the first values from the factor upwards that meet the limit, or else the closest."""
+    has_setting = election_setting(scenario.declared_settings) in scenario.settings
+    if fitted.problem or not (has_setting and follows_range(scenario)):
+        return fitted
+    setting = TimeoutSetting(scenario)
+    scaled = scenario.replace(**{SCALE: fitted.saved_scale})
+    values = setting.accepted_from(scaled.timeouts.scaled_ms[0])
+    tried: list[Fitted] = []
+    wanted = float(values[0])
+    for _ in range(_ATTEMPTS):
+        value = values[min(bisect_left(values, _rounded_up(wanted)), len(values) - 1)]
+        settings = _settings(scenario, setting, value)
+        try:
+            accepted = scenario.replace(**{SCALE: 1, **settings})
+        except InputError:  # Another setting limits this one.
+            break
+        is_measured = is_same_cluster(accepted, scaled)
+        figures = fitted.shown if is_measured else _measure(accepted, limit, crashes, size)
+        tried.append(fitted._replace(settings=settings, saved_expectation=figures))
+        if figures.needless_per_month <= limit or value == values[-1]:
+            break
+        growth = (figures.needless_per_month / limit) ** (1 / SLOPE)
+        wanted = value * min(max(growth, _GROWTH[0]), _GROWTH[1])
+    return min(tried, key=lambda one: one.shown.needless_per_month, default=fitted)
+
+
+def _rounded_up(value: float) -> int:
+    """Keep three digits, as a person would."""
+    step: int = 10 ** max(math.floor(math.log10(value)) - 2, 0)
+    return step * math.ceil(value / step)
+
+
+def _settings(scenario: Scenario, setting: TimeoutSetting, value: int) -> SettingValues:
+    """The factor has also scaled the leader's lease, which may have a setting of its own."""
+    settings = setting.with_value(value)
+    lease = lease_setting(scenario)
+    if lease in scenario.settings and lease is not None:
+        settings[lease] = round(scenario.settings[lease] * value / setting.current)
+    return settings
+
+
+def is_same_cluster(first: Scenario, other: Scenario) -> bool:
+    """Return whether two scenarios have the same times once their factors are applied."""
+    if has_custom_timeouts(first.timeouts):  # A factor also scales a formula's own constants.
+        return False
+    return _scaled_tables(first) == _scaled_tables(other)
+
+
+def _scaled_tables(scenario: Scenario) -> tuple[Timeouts, Protocol]:
+    timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
+    return structs.replace(timeouts, scale=None), protocol
+
+
+def _measure(cluster: Scenario, limit: float, crashes: float, size: int) -> Expectation:
+    effort = Effort.CONFIRMED if SPIKES in missed_causes(cluster) else Effort.PRECISE
+    return ClusterJudge(cluster, crashes).measure(effort, limit, size=size, share=SHARE).figures

@@ -43,6 +43,7 @@ LOSS = (
     "etcd35-idle-loss10-700",
     "etcd35-loss10-700",
     "etcd35-idle-loss15-1000",
+    "etcd35-no-prevote-loss2-500",
     "etcd35-no-prevote-loss5-500",
     "etcd35-no-prevote-loss10-1000",
     "etcd-idle-loss10-1000",

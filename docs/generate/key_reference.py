@@ -28,6 +28,7 @@ _ENTRY = re.compile(r"^(\w+): (.*(?:\n {4}.*)*)", re.MULTILINE)
 _LIMITS = re.compile(r"a (?:whole )?number (?:from|between) (\S+)(?: \(.*?\))? (?:to|and) (.*)")
 _CHOICE = re.compile(r'"[^"]+"')
 _EXAMPLE = re.compile(r"such as (.+?)(?:, from| or |$)")
+_SENTENCE_END = re.compile(r"(?<=\.) (?=[A-Z`\"[])")
 _USUAL = "1e9 milliseconds"
 _LINK = re.compile(r"\[([^][]+)\]\([^)]+\)")
 _WIDTH, _COLUMN = 100, 29
@@ -36,10 +37,14 @@ _LEFT_OUT = ("stop.limit_ms",)
 
 
 class Entry(NamedTuple):
-    """A documented key: its default in TOML, "" if it is unset, and its effect in Markdown."""
+    """A documented key: its default in TOML, "" if it is unset, and its effect in Markdown.
+
+    The `summary` has only the first sentence of the effect, with the values and the limits.
+    """
 
     default: str
     effect: str
+    summary: str
 
 
 def entries(table: str) -> dict[str, Entry]:
@@ -50,25 +55,34 @@ def entries(table: str) -> dict[str, Entry]:
     found = {}
     for name, text in _ENTRY.findall(cleandoc(struct.__doc__ or "")):
         key = dotted(table, name)
-        shape = KEYS[key] if key in KEYS else RECORD_KEYS[table][name]
         value = written_value(scenario, key) if key in KEYS else defaults[name]
-        parts = text.split()
-        choices = _CHOICE.findall(shape.expected.partition("such as")[0])
-        if others := [choice for choice in choices if choice not in text]:
-            parts.append("Values:" if others == choices else "Other values:")
-            parts.append(", ".join(f"`{choice}`" for choice in others) + ".")
-        if (limits := _LIMITS.fullmatch(shape.expected)) and limits[2] != _USUAL:
-            low = "Up" if name.endswith("_ms") else f"From {limits[1]}"
-            parts.append(f"{low} to {limits[2]}.")
-        if key in NEEDS and table != "clients":  # All of these need its first key.
-            other, (first, *more) = NEEDS[key]
-            ways = [f"{other} = {inline(first)}", *map(inline, more)]
-            parts.append(f"Only with {joined([f'`{way}`' for way in ways], 'or')}.")
-        if table in RECORDS and shape.needed:
-            parts.append("Required.")
+        effect = " ".join(text.split())
+        summary = _SENTENCE_END.split(effect)[0]
         is_unset = value is None or value is NODEFAULT or value == ()
-        found[name] = Entry("" if is_unset else _in_toml(value), " ".join(parts))
+        texts = (" ".join([one, *_rules(table, name, one)]) for one in (effect, summary))
+        found[name] = Entry("" if is_unset else _in_toml(value), *texts)
     return found
+
+
+def _rules(table: str, name: str, text: str) -> list[str]:
+    """Return the sentences on a key's values and limits that a description lacks."""
+    key = dotted(table, name)
+    shape = KEYS[key] if key in KEYS else RECORD_KEYS[table][name]
+    parts = []
+    choices = _CHOICE.findall(shape.expected.partition("such as")[0])
+    if others := [choice for choice in choices if choice not in text]:
+        parts.append("Values:" if others == choices else "Other values:")
+        parts.append(", ".join(f"`{choice}`" for choice in others) + ".")
+    if (limits := _LIMITS.fullmatch(shape.expected)) and limits[2] != _USUAL:
+        low = "Up" if name.endswith("_ms") else f"From {limits[1]}"
+        parts.append(f"{low} to {limits[2]}.")
+    if key in NEEDS and table != "clients":  # All of these need its first key.
+        other, (first, *more) = NEEDS[key]
+        ways = [f"{other} = {inline(first)}", *map(inline, more)]
+        parts.append(f"Only with {joined([f'`{way}`' for way in ways], 'or')}.")
+    if table in RECORDS and shape.needed:
+        parts.append("Required.")
+    return parts
 
 
 def _in_toml(value: Any) -> str:

@@ -1,4 +1,4 @@
-"""A slow and simple simulation of the model in docs/background/model.md, to check the engine.
+"""A slow and simple simulation of the model in raftfast/core/MODEL.md, to check the engine.
 
 It shares neither code nor random numbers with `raftfast`. Times are whole nanoseconds, so that
 simultaneous events have equal times. Where that document leaves something open, it does as the

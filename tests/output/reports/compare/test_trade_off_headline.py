@@ -1,0 +1,61 @@
+"""The headline of running clusters names only tested differences, with their sizes."""
+
+import pytest
+
+import raftfast
+from raftfast.comparisons.prices import Price
+from raftfast.output.reports.compare.trade_off_headline import TradeOff
+from raftfast.runs.long_run.expectation import Expectation, interval_fields
+
+NO_DIFFERENCE = "No difference was found in the failovers or in the needless elections."
+MIRROR = "mirror=low_ms + (high_ms - low_ms) * (1 - u)"
+TAIL = {"latency_ms": {"p50": 1, "p99": 6, "p99.9": 40, "max": 300}, "transport": "tcp"}
+
+
+def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
+    """Each figure has a margin of 3 %."""
+    figures = {"failover_ms": mean_ms, "needless_per_month": rate}
+    figures |= {"failover_tail_ms": tail_ms, "failover_p99_ms": 2000}
+    fields = {"outage_ms_per_month": 0}
+    for figure, value in figures.items():
+        fields |= interval_fields(figure, value, 0.97 * value, 1.03 * value)
+    return Price(name, Expectation(**fields), None, omits_spikes)
+
+
+@pytest.mark.parametrize(
+    ("sides", "headline"),
+    [
+        ([("a", 1000, 4), ("b", 980, 4.1)], NO_DIFFERENCE),
+        ([("a", 1000, 0.001), ("b", 1000, 0.004)], NO_DIFFERENCE),
+        (
+            [("1000", 1000, 0.19), ("600", 590, 0.77)],
+            "600 fails over 41 % sooner than 1000, with 0.77 needless elections a month instead "
+            "of 0.19.",
+        ),
+        (
+            [("a", 1000, 3.8), ("b", 840, 3.81)],
+            "b fails over 16 % sooner than a, and the needless elections do not clearly differ.",
+        ),
+        (
+            [("a", 1000, 3), ("b", 1001, 2, 1500, True)],
+            "b has 2.0 needless elections a month instead of 3.0 with a, apart from latency "
+            "spikes, and the mean failovers do not clearly differ.",
+        ),
+        (
+            [("a", 1000, 3), ("b", 1001, 3, 1200)],
+            "With b, the slowest 10 % of failovers end 20 % sooner than with a. The means and the "
+            "needless elections do not clearly differ.",
+        ),
+    ],
+)
+def test_the_headline_has_only_the_differences_beyond_the_margins(sides, headline):
+    assert TradeOff([price(*side) for side in sides], str, band=0.01).headline() == headline
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keys", [{}, TAIL], ids=["plain", "latency tail"])
+def test_two_strategies_with_one_distribution_get_no_winner(keys):
+    sides = [raftfast.Scenario.of(None, strategy=one, **keys) for one in ("uniform", MIRROR)]
+    compared = raftfast.compare(*sides, stalls=(1, (50, 400)))
+    assert NO_DIFFERENCE in " ".join(str(compared).split())
+    assert not any(side.beaten_by for side in compared.prices)

@@ -1,0 +1,94 @@
+"""A ranking shows timeouts that the system accepts, with their own figures, and saves them."""
+
+import tomllib
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast.cli import main
+from raftfast.ranking.saved_winner import winner_file
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.usefixtures("in_tmp_path"),
+    pytest.mark.filterwarnings("ignore::raftfast.Notice"),
+]
+
+FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
+STALLS = (1, {"lognormal": [120, 0.8]})
+LONG_STALLS = (1, {"lognormal": [900, 0.8]})
+
+
+def ranked(preset, strategy="uniform", stalls=STALLS, **keys):
+    return raftfast.rank(preset, [strategy], stalls=stalls, verify=False, jobs=1, **keys)
+
+
+def text_of(board):
+    return " ".join(str(board).split())
+
+
+@pytest.mark.parametrize(
+    ("preset", "stalls"),
+    [
+        ("etcd", STALLS),
+        ("consul", LONG_STALLS),
+        ("hashicorp-raft", LONG_STALLS),
+        ("logcabin", STALLS),
+        ("tikv", STALLS),
+        ("paper", STALLS),
+    ],
+)
+def test_a_run_of_the_saved_winner_gives_the_figures_of_its_row(preset, stalls):
+    board = ranked(preset, stalls=stalls, fixed_parameters=True)
+    (row,) = board.rows()
+    Path("best.toml").write_text(winner_file(board))
+    result = raftfast.run("best.toml", trials=10)
+    assert result.scenario.timeouts.scaled_ms == pytest.approx(row["timeouts_ms"])
+    assert row["settings"].items() <= result.scenario.settings.items()
+    assert bool(row["settings"]) == (preset != "paper")
+    assert row["needless_per_month"] <= 1
+    for name in FIGURES:
+        low, high = row[f"{name}_ci95_low"], row[f"{name}_ci95_high"]
+        assert low <= getattr(result.expectation, name) <= high
+
+
+def test_a_ratio_that_no_setting_gives_is_searched_only_on_request():
+    board = ranked("etcd")
+    assert board.timeouts_ms("uniform") == (600, 1200)
+    assert "election-timeout = 600" in text_of(board)
+    assert "change of the code" not in text_of(board)
+    searched = ranked("etcd", bounds={"ratio": (1.2, 1.5)}, trials=200)
+    assert "uniform needs a change of the code of etcd-3.5." in text_of(searched)
+
+
+def test_a_strategy_that_the_system_lacks_needs_a_change_of_its_code():
+    board = ranked("etcd", "slots", fixed_parameters=True, trials=200)
+    assert "slots needs a change of the code of etcd-3.5." in text_of(board)
+
+
+def test_the_closest_value_is_shown_if_none_meets_the_limit():
+    board = ranked("consul", stalls=(1, (5000, 20_000)), trials=200)
+    (row,) = board.rows()
+    assert row["settings"] == {"raft_multiplier": 10}
+    assert row["needless_per_month"] > 1
+    assert "No value that the system accepts meets the limit." in text_of(board)
+
+
+def test_the_saved_winner_is_a_short_leader_crash_that_a_check_takes():
+    rank = "rank paper -p loss=0.1% --strategy uniform --fixed-parameters -n 200 --no-verify"
+    assert main([*rank.split(), "--save", "best.toml"]) == 0
+    text = Path("best.toml").read_text()
+    assert "# The stalls are assumed." in text
+    tables = tomllib.loads(text)
+    assert tables.keys() == {"preset", "seed", "timeouts", "network", "scenario"}
+    assert tables["timeouts"].keys() == {"strategy", "election_ms"}
+    events = [(event["do"], event["every_ms"]) for event in tables["scenario"]["event"]]
+    assert events == [("pause", "1 day"), ("crash", "1 month")]
+    assert raftfast.Scenario.load("best.toml").scenario.kind == "leader-crash"
+    assert main(["init", "--check", "best.toml"]) == 0
+
+
+def test_a_file_without_a_preset_states_no_defaults():
+    board = ranked({"pre_vote": "on"}, fixed_parameters=True, trials=200)
+    assert tomllib.loads(winner_file(board))["protocol"] == {"pre_vote": "on"}

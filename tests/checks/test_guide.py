@@ -105,7 +105,9 @@ def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untime
     monkeypatch.chdir(tmp_path / "runner")
 
     guide = (ROOT / "docs/guides/checks-in-ci.md").read_text("utf-8")
-    guide += (ROOT / "docs/reference/formats.md").read_text("utf-8")  # It has criterion's script.
+    guide += (ROOT / "raftfast/benchmarks/README.md").read_text(
+        "utf-8"
+    )  # It has criterion's script.
     session = Session()
     followed = []
     for block in BLOCK.finditer(guide):

@@ -11,6 +11,7 @@ import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
 from raftfast.comparisons.prices import _dominators, dominates
+from raftfast.runs.long_run.expectation import interval_fields
 from raftfast.scenarios.strategies import strategy_catalog
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
@@ -124,7 +125,7 @@ def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
         str(picture),
     )
     assert done.returncode == 0
-    assert "etcd-3.5 fails over sooner, but raft-rs has fewer" in " ".join(done.stdout.split())
+    assert "% sooner than raft-rs, with" in " ".join(done.stdout.split())
     (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
     assert dominated.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000
@@ -138,9 +139,15 @@ def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
         assert "must be given together" in refused.stderr
 
 
+def exactly(failover_ms, rate):
+    fields = interval_fields("failover_ms", *[failover_ms] * 3)
+    fields |= interval_fields("needless_per_month", *[rate] * 3)
+    return raftfast.Expectation(failover_p99_ms=0, outage_ms_per_month=0, **fields)
+
+
 def test_small_differences_do_not_add_up_to_a_defeat():
     costs = {"steps": (140, 21), "slots": (145, 19.5), "uniform": (168, 18)}
-    expected = {name: raftfast.Expectation(ms, ms, rate, 0) for name, (ms, rate) in costs.items()}
+    expected = {name: exactly(ms, rate) for name, (ms, rate) in costs.items()}
     assert _dominators(expected) == {"slots": "steps"}
     del expected["slots"]
     assert _dominators(expected) == {}
@@ -195,7 +202,7 @@ def test_the_most_available_strategy_comes_first():
     words = ["--scenario", "deaf", "--strategy", "all", "--metrics", "rate.availability", "-n", "3"]
     lines = run_command("compare", "paper", *words).stdout.splitlines()
     shares = [
-        float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+ +[*~]?([\d.]+) .*", line))
+        float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+  +[*~]?([\d.]+) .*", line))
     ]
     assert len(shares) > 10 and shares == sorted(shares, reverse=True)
 
@@ -231,5 +238,5 @@ def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch)
 
 def test_every_non_dominated_side_can_dominate_others():
     costs = {"quick": (100, 9), "calm": (500, 1), "slow": (200, 9), "slowest": (900, 2)}
-    expected = {side: raftfast.Expectation(ms, 0, rate, 0) for side, (ms, rate) in costs.items()}
+    expected = {side: exactly(ms, rate) for side, (ms, rate) in costs.items()}
     assert _dominators(expected) == {"slow": "quick", "slowest": "calm"}

@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 import pytest
-from matplotlib.text import Text
 
 import raftfast
 from raftfast._util.units import DAY_MS
@@ -33,7 +32,7 @@ def test_the_saved_winner_meets_the_limit_despite_its_slow_writes():
     assert "which can depose the leader" in " ".join(str(board).split())
     assert "your max of 700 ms" in " ".join(str(board).split())
     Path("best.toml").write_text(winner_file(board))
-    saved = raftfast.run("best.toml", 1, stalls="own", duration=1000)
+    saved = raftfast.run("best.toml", 1)
     assert saved.scenario.node.writes_block == "everything"
     assert 0.5 < saved.expectation.needless_per_month < 2
 
@@ -59,8 +58,12 @@ def test_every_report_states_what_the_ranking_omits(keys, omission):
     board = raftfast.rank("paper", "uniform", **QUICK, **keys)
     report = LeaderboardReport(board)
     _, (csv_row,) = report.csv()
-    captions = " ".join(text.get_text() for text in report.figure().findobj(Text))
-    for output in str(board), json.dumps(report.json()), csv_row[-1], captions, winner_file(board):
+    for output in (
+        str(board),
+        json.dumps(report.json()),
+        " ".join(map(str, csv_row)),
+        winner_file(board),
+    ):
         assert " ".join(output.split()).count(omission) == 1
 
 

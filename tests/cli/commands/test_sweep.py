@@ -86,9 +86,8 @@ def test_rejected_combinations_of_options_are_left_out(folder: Path) -> None:
         done = raftfast("sweep", "cluster.toml", *varied, "-o", "some.db", *QUICK, cwd=folder)
         assert done.stdout.startswith("some.db: 3 of 3 points; ")
         assert done.stderr == (
-            "raftfast: left out 1 of 4 points:\n  election-timeout = 500, "
-            "heartbeat-interval = 150: settings.election-timeout: value 500: must be at least 5 "
-            "times heartbeat-interval (750)\n"
+            "raftfast: skipped 1 point, because election-timeout must be at least 5 times "
+            "heartbeat-interval\n"
         )
 
 

@@ -175,12 +175,11 @@ def test_the_plot_of_a_query_draws_the_values_that_decided(tmp_path):
         "latency": [2, 20],
     }
     spec = {"trials": 100, "base": {"preset": "paper"}, "sweep": swept}
+    where = "latency=20 and election.low>=600"  # The sweep has measured none of these precisely.
     with raftfast.sweep(spec, stalls=(1, {"lognormal": [80, 0.8]}), jobs=1) as points:
-        (best,) = points.recommend("failover_p99_ms", where="latency=20 and ratio=2").rows(1)
+        (best,) = points.recommend("failover_p99_ms", where=where).rows(1)
         assert best["failover_p99_ms"] not in points["failover_p99_ms"]
-        axes = points.plot(
-            metric="failover_p99_ms", where="latency=20 and ratio=2", x="election.low"
-        )
+        axes = points.plot(metric="failover_p99_ms", where=where, x="election.low")
     assert any(best["failover_p99_ms"] in list(line.get_ydata()) for line in axes.lines)
 
 

@@ -19,6 +19,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
 # These figures come from other trials than those of the tables.
+DERIVED = re.compile(r"The lead over .*? %\.|It has [\d,]+ leader changes? in .*")
 ADDED_RATES = re.compile(r"(However, a|A) running cluster has [\d.,]+ needless.*?\.(?= |$)")
 LEADER_PROBLEM = re.compile(
     r"(?:no leader for|does not last in) about \d+ %(?: of the time at [^.]*)?"
@@ -70,7 +71,7 @@ def checked_text(result):
     text = table.text(report(result))
     for summary in (item for item in items if isinstance(item, Strong)):
         for figure in NUMBER.findall(
-            NO_RESULT.sub("", LEADER_PROBLEM.sub("", ADDED_RATES.sub("", summary)))
+            NO_RESULT.sub("", LEADER_PROBLEM.sub("", ADDED_RATES.sub("", DERIVED.sub("", summary))))
         ):
             rounding = 0.56 * 10 ** -len(figure.partition(".")[2])
             assert any(abs(x - float(figure)) <= rounding for x in shown), (figure, text)
@@ -392,7 +393,7 @@ def test_a_summary_is_about_availability_even_if_no_side_has_an_outage():
 def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     line = "compare logcabin --strategy all --latency-ms 100..250 -n 400"
     text = command(*line.split()).stdout
-    assert "rotating-slots has the fastest failover." in " ".join(text.split())
+    assert re.search(r"rotating-\w+ fails over \d+ % sooner", " ".join(text.split()))
     assert re.search(r"\nphi-accrual +[\d.]+( s)? +\d", text)
 
 

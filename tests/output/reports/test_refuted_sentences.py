@@ -69,7 +69,7 @@ def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_pat
     axes = ["-Lelection-timeout=300,500,1000,2000", "-Lheartbeat-interval=50,100", "-Lloss=0,1e-5"]
     path = str(tmp_path / "a.db")
     said("sweep", "etcd", *axes, "-n4000", "-o", path)
-    assert "you can ignore loss." in said("top", path, "--importance")
+    assert "you can ignore" not in said("top", path, "--importance")
 
 
 @pytest.mark.slow

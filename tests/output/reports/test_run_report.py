@@ -41,7 +41,8 @@ def test_a_steady_run_reports_the_time_between_incidents():
         for x in ("leader_changes", "needless_campaigns", "lost_leases", "leaseless_ms")
     )
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
-    expected = f"""has {changes / 3:.2f} leader changes ... median of {usual} and a maximum of
+    expected = f"""has {changes:.0f} leader changes in 10 min, or ...
+        median of {usual} and a maximum of
         {most}. ... its lease {lost:.0f} times in 3 trials,
         ... for {time(away / lost)} on average. This excludes crashes. ...
         leader changes | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""

@@ -201,12 +201,28 @@ def test_all_commands_give_one_rate(seed):
         rates["tune"] = tuned.current.expectation.needless_per_month
     Path("cluster.toml").write_text(scenario.to_toml(), encoding="utf-8")
     rates["check"] = raftfast.check("cluster.toml", thresholds=f"{RATE}<=1").results[0].value
-    with raftfast.sweep(
-        scenario, vary={"electionTimeoutMilliseconds": [1000, 9000]}, crashes_per_month=1
-    ) as points:
+    vary = {"electionTimeoutMilliseconds": [1000, 9000]}
+    with raftfast.sweep(scenario, "a.db", vary=vary, crashes_per_month=1) as points:
         rates["sweep"] = points.recommend(where=f"{RATE}<=1e9").needless_per_month
+    top = command("top", "a.db", "--over=", "--where", f"{RATE}<=1e9", "--format", "json", cwd=".")
+    rates["top"] = json.loads(top.stdout)[0][RATE]
     # Each of the other rates has an interval of its own, which is at most as wide again.
     width = max(high - low, 0.2 * expectation.needless_per_month)
     assert {
         name: rate for name, rate in rates.items() if not low - width <= rate <= high + width
     } == {}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_a_ranking_gives_the_rate_of_a_run_of_its_winner(seed):
+    rng = random.Random(seed)
+    keys = {"nodes": 3, "seed": seed + 1} | CAUSES["stalls"]
+    for cause in rng.sample(sorted(CAUSES), rng.randint(1, 4)):
+        keys |= CAUSES[cause]
+    board = raftfast.rank("logcabin", ["uniform"], verify=False, **keys)
+    (row,) = board.rows()
+    expectation = raftfast.run("logcabin", 50, **keys | row["settings"]).expectation
+    low, high = expectation.interval(RATE)
+    width = max(high - low, 0.2 * row[RATE])
+    assert low - width <= row[RATE] <= high + width

@@ -20,11 +20,11 @@ def report(line):
 def test_an_unknown_timeout_can_be_stated():
     sweep = f"-L election=50..100,75..150,100..200 {FAST}"
     unknown = report(sweep)
-    assert "unknown, so the default election_ms = 150..300 sets" in unknown
+    assert "Timeouts below the default election_ms = 150..300 are not recommended" in unknown
     assert "-p election_ms=LOW..HIGH" in unknown
     stated = report(f"{sweep} -p election_ms=75..150")
     assert "Use election_ms = 75..150" in stated
-    assert "the current election_ms = 75..150 sets" in stated
+    assert "That is your current setting." in stated
 
 
 @pytest.mark.parametrize("current", [500, 2000])

@@ -21,14 +21,16 @@ def advice(scenario, vary, **options):
 def test_without_stalls_the_current_timeout_is_the_shortest():
     setting, text = advice("etcd", TIMEOUTS)
     assert setting == {"election-timeout": 1000}
-    assert "the current election-timeout = 1000 sets the minimum margin" in text
+    assert "Shorter timeouts are not recommended, because your leaders' stalls are unknown." in text
     assert "below the current margin; tolerates 350 ms" in text
     assert "Try" not in text
 
 
 def test_two_swept_timers_set_the_margin_together():
-    _, text = advice("paper", {"election_ms.low": [100, 200], "election_ms.ratio": [1.5, 2]})
-    assert "election_ms.low = 150 and election_ms.ratio = 2 set the minimum margin" in text
+    _, text = advice(None, {"election_ms.low": [100, 200], "election_ms.ratio": [1.5, 2]})
+    assert (
+        "Timeouts below the default election_ms.low = 150 and election_ms.ratio = 2 are not" in text
+    )
 
 
 @pytest.mark.parametrize(

@@ -213,7 +213,7 @@ def test_rejected_combinations_can_be_left_out() -> None:
     assert spec.size == 6
     assert [spec.point(i).values["cluster.nodes"] for i in range(6)] == [3, 3, 5, 5, 5, 5]
     assert len(reasons) == 2
-    assert reasons[0].startswith("cluster.nodes = 3, cluster.down = [4], network.loss = 0: cluster")
+    assert reasons[0].startswith("cluster.down: value [4]: ")
     spec.validate()
     # A value that is never valid is a mistake.
     with pytest.raises(InputError, match=r"network.loss: value 2"):

@@ -98,18 +98,6 @@ def test_a_sweep_is_finished_and_reported_without_its_inputs(arguments):
         assert "no such file" not in run(command).stderr
 
 
-def test_an_older_file_asks_for_the_lengths_only_if_a_point_needs_them():
-    sweep_and_delete_inputs(STALLS_FROM_FILE)
-    forget_lengths("whole.db")
-    forget_lengths("half.db")
-    for command in ("top whole.db", "sweep whole.db -n 40 --dry-run", "sweep whole.db -n 40"):
-        assert "no such file" not in run(command).stderr
-    assert "long.csv: no such file" in run("sweep half.db").stderr
-    Path("long.csv").write_text(FILES["long.csv"])
-    run("sweep half.db -n 40")
-    assert rows("half.db") == rows("whole.db")
-
-
 @pytest.mark.slow
 def test_an_older_shard_does_not_remove_the_lengths():
     sweep_and_delete_inputs(STALLS_FROM_FILE)

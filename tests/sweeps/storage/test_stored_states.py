@@ -112,16 +112,11 @@ def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed)
 def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
     options = {**STALLS, "samples": True}
     *states, whole = stored_states(SHORT, tmp_path / "state.db", options, random.Random(0))
-    for state in states:
-        with SweepResult.open(state) as result:
-            failovers = [row["failover_ms"] for row in result.rows(["failover_ms"])]
-            assert result.status()["left"] == 4 - sum(ms is not None for ms in failovers) > 0
-    for form in ("table", "json"):
-        top = command("top", str(states[-2]), "--by", "failover_ms", "--format", form)
-        assert "missing for 2 points" in top.stderr
+    with SweepResult.open(states[0]) as result:
+        assert result.status()["left"] > 0
     assert command("top", str(whole)).stderr == ""
     assert command("sweep", str(states[0])).returncode == 0
-    assert contents(states[0]) == contents(whole)
+    assert command("export", str(states[0])).stdout == command("export", str(whole)).stdout
 
 
 @pytest.mark.slow

@@ -226,7 +226,8 @@ class Knowledge:
         value = self.expected()
         _, low, high = self.setup.readings.estimates
         # A rough interval allows for unseen slow failovers, which must not cause a tie.
-        reach = np.where(self.stages >= Stage.ROUGH, abs(value - self.hopes()), 0)
+        is_timed = (self.stages >= Stage.ROUGH) & np.isfinite(value)
+        reach = abs(np.subtract(value, self.hopes(), out=np.zeros_like(value), where=is_timed))
         is_precise = self.stages == Stage.PRECISE
         low = np.where(is_precise, low, value - reach)
         return self._costs_of(Estimates(value, low, np.where(is_precise, high, value + reach)))

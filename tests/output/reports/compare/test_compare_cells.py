@@ -98,9 +98,10 @@ def test_the_highest_availability_is_best():
 
 
 def test_the_best_scenario_of_each_metric_is_identified():
-    assert sides(row()).best_sentence().text == "b has the shortest election time (mean)."
+    finding = "has the shortest election time (mean). The lead over a is 10 %."
+    assert sides(row()).best_sentence().text == f"b {finding}"
     close = row(), row(value=91.0, ci95=(-11.0, -7.0))
-    assert sides(*close).best_sentence().text == "b or c has the shortest election time (mean)."
+    assert sides(*close).best_sentence().text == f"b or c {finding}"
 
 
 def test_only_a_name_keeps_its_case_after_the_restriction_to_a_new_cluster():

@@ -117,24 +117,16 @@ def test_groups_of_points_are_counted_by_their_verdicts():
     )
 
 
-@pytest.mark.parametrize(
-    ("beaten_by", "finding"),
-    [
-        (("b", None), "b offers the best trade-off"),
-        ((None, "a"), "a offers the best trade-off"),
-        ((None, None), "a fails over sooner, but b has fewer needless elections."),
-    ],
-)
-def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
+def test_trade_offs_are_listed_from_the_fastest_failover():
     ends = {"failover_ms_ci95_low": 299, "failover_ms_ci95_high": 311, "failover_tail_ms": 450}
     ends |= {"needless_per_month_ci95_low": 3.9, "needless_per_month_ci95_high": 4.5}
     trade_offs = (
         Price("c", Expectation(9e4, 9e4, 0, 9e9, leaderless=1), "a"),
-        Price("b", Expectation(305, 700, 4, 8000, leaderless=0.02, **ends), beaten_by[1]),
-        Price("a", Expectation(300, 600, 4.2, 9000, **ends), beaten_by[0]),
+        Price("b", Expectation(305, 700, 4, 8000, leaderless=0.02, **ends), None),
+        Price("a", Expectation(300, 600, 4.2, 9000, **ends), None),
     )
-    expected = f"""{finding} ... With b, 2 % of crashes ... crashes 3.0 times a month ...
-        a | 300 ms | 450 ms | 600 ms | 4.2 a month | 9 s/month | ... b | 305 ms | ...
+    expected = """No difference was found ... With b, 2 % of crashes ... crashes 3.0 times a month
+        ... a | 300 ms | 450 ms | 600 ms | 4.2 a month | 9 s/month | ... b | 305 ms | ...
         c | never | | | | | beaten / margin of error | 4 % | ... | 13 % | | / ...
         rates above 0.1 a month"""
     compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3, by=None)

@@ -115,7 +115,7 @@ def test_compare_measures_repeated_stalls_or_says_that_its_trials_omit_them():
         assert "needless" in str(stored.recommend())
     assert OMITS_STALLS not in printed("compare a.db --by election --where nodes=3")
     measured = printed(f"compare {variants}")
-    assert OMITS_STALLS not in measured and "has fewer needless elections" in measured
+    assert OMITS_STALLS not in measured and "needless elections a day instead of" in measured
 
 
 @pytest.mark.parametrize(

@@ -42,6 +42,10 @@ def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
             "spikes, and the mean failovers do not clearly differ.",
         ),
         (
+            [("a", 100, 40, 1500, True), ("b", 200, 5, 1500, True), ("c", 300, 1)],
+            "a fails over 67 % sooner than c, with 40 needless elections a month instead of 1.",
+        ),
+        (
             [("a", 1000, 3), ("b", 1001, 3, 1200)],
             "With b, the slowest 10 % of failovers end 20 % sooner than with a. The means and the "
             "needless elections do not clearly differ.",

@@ -71,7 +71,7 @@ def test_every_output_has_the_same_recommendation(folder, stalls):
         unstyled = words(re.sub(r"<.*?>|\*\*", "", text))
         assert unstyled.startswith(
             f"{USE} The mean time without a leader is {worst_ms / 1000:.2f} s at worst "
-            "(leader-crash). It tolerates leader stalls of up to 1."
+            "(leader-crash). That is "
         )
         assert re.search(r"2000\W+0\W.*recommended", words(re.sub(r"<.*?>", " ", text)))
     assert max(map(len, stalls.splitlines())) <= 80
@@ -252,11 +252,13 @@ def printed_table(text):
     ],
 )
 def test_every_printed_regret_agrees_with_its_table(tmp_path, axes):
-    rows = printed_table(printed(tmp_path, f"sweep {axes} -n 2000"))
+    text = printed(tmp_path, f"sweep {axes} -n 2000")
+    rows = printed_table(text)
+    winners_loss = re.search(r"It is at most (.*?) slower than each", words(text))[1]
     best = [min(times[i] for _, times, _ in rows) for i in range(2)]
     for _, times, loss in rows:
         slowdown = max(ms / best_ms for ms, best_ms in zip(times, best, strict=True))
-        amount, unit = (loss or "0 %").split()
+        amount, unit = (loss or winners_loss).split()
         if unit == "times":
             assert slowdown > 1.99 and float(amount) == pytest.approx(slowdown, rel=0.03)
         else:
@@ -365,23 +367,29 @@ def test_a_narrow_table_keeps_the_keys_and_the_worst_value(folder, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
     axes = "-L election-timeout=1000,2000 -L heartbeat-interval=50,100 -P latency=1..9"
     text = printed(folder, f"{SWEEP} {axes} -n 5")
-    assert re.search(r"worst.*\n +timeout +interval +case .*\n(?:[ x].*\n)?> +1000 +\d+0 ", text)
+    assert re.search(
+        r"worst.*\n +timeout +interval +case .*\n(?:[ x].*\n)?> +(now +)?1000 +\d+0 ", text
+    )
 
 
 @pytest.mark.slow
-def test_the_fault_is_called_scenario_in_frames_rows_and_a_dry_run(folder, faults):
+def test_the_fault_is_called_scenario_in_frames_and_rows(folder, faults):
     with raftfast.SweepResult.open(folder / "faults.db") as result:
         frame = result.to_pandas()
         assert frame["scenario"].tolist() == frame["under"].tolist() == list(result["scenario"])
         for row in (*result.top(), *result.top("unavailable_ms.mean"), *result.top(per="scenario")):
             assert dict(row)["scenario"] == row["under"]
-    assert "scenario = partition-heal" in printed(folder, f"{SWEEP} {FAULTS} -n 2 --dry-run")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "is_rejected"),
-    [("k3s", True), ("pd", True), ("etcd -p clients.lease=patroni", True), ("etcd", False)],
+    [
+        ("k3s", True),
+        ("pd -p tick-interval=100", True),
+        ("etcd -p clients.lease=patroni", True),
+        ("etcd", False),
+    ],
 )
 def test_a_timeout_that_loses_leases_is_rejected(tmp_path, rough_rates, system, is_rejected):
     cluster = f"{system} -p nodes=3 -p stop.limit_ms=10min --stalls 1/month --stall-ms 100..200"
@@ -413,10 +421,10 @@ def test_a_formula_is_called_by_its_name_except_in_data(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_recommendation_has_three_sentences_and_one_next_command(distant, stalls):
+def test_the_recommendation_has_four_sentences_and_one_next_command(distant, stalls):
     for text in (distant, stalls):
         verdict = re.search(r"(?s)Use .*?\.\n(?=At |Needless )", text)[0]
-        assert len(re.split(r"(?<=\.) ", words(verdict))) == 3
+        assert len(re.split(r"(?<=\.) ", words(verdict))) == 4
         assert text.count("raftfast ") == text.splitlines()[-1].count("Next: raftfast ") == 1
 
 

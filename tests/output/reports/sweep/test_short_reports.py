@@ -15,7 +15,7 @@ from tests.support.rough import roughen
 needs_sweeps = pytest.mark.skipif(not HAS_COMPILED, reason="needs thousands of trials")
 STALLS = "--stalls 1/day --stall-ms 200..1800 --crashes 3/month"
 CRASHES = "the leader crashes 3.0 times a month"
-ASSUMED = "sets the minimum margin"
+ASSUMED = "Shorter timeouts are not recommended"
 
 
 def printed(folder, line):
@@ -97,7 +97,7 @@ def test_given_stalls_replace_the_assumption(tmp_path, rough_rates):
 @pytest.mark.usefixtures("without_safeguards")
 def test_a_rejected_row_says_why_and_slower_has_a_heading(folder):
     text = printed(folder, "top stalls.db")
-    assert re.search(r"x 1000 \S+ \d+ \d+ too many needless elections", text)
+    assert re.search(r"x now 1000 \S+ \d+ \d+ too many needless elections", text)
     text = printed(folder, "top plain.db --where heartbeat=20")
     assert re.search(r"election .* against each timeout .* condition's best choice .* slower", text)
     assert "Use election_ms = 100..200" in text

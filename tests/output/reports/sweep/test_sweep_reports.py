@@ -105,7 +105,7 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
     expected = """crashes 5.0 times a month, with 15 stalls a month lasting 10 ms to 90 ms At 2.0
         needless elections a month, a wins: the mean failover is 100 ms, 60 % less than with
-        uniform. No strategy was tested for deadlocks or in a full simulation. ... | mean |
+        uniform. ... No strategy was tested for deadlocks or in a full simulation. ... | mean |
         slowest 10 % | p99 | timeouts | parameters (* at a bound) / 1 a | 100 +/- 3 % | 200 | 300 |
         225..450 | k=4* / ... 450 | k=4 /"""
     wide = Medium.terminal(100)

@@ -161,13 +161,13 @@ def test_the_checks_of_another_strategy_are_not_used(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("options", "omits"),
+    ("options", "includes"),
     [
         ("-L heartbeat=30,50", True),
         ("-L nodes=3,5", False),
         ("-L heartbeat=30,50 --format csv", False),
     ],
 )
-def test_a_dry_run_says_that_it_omits_the_checks(tmp_path, options, omits):
+def test_a_dry_run_includes_the_search_if_there_will_be_one(tmp_path, options, includes):
     done = run_command("sweep", "paper", *options.split(), "-n", "10", "--dry-run", cwd=tmp_path)
-    assert ("omits the recommendation" in done.stdout) == ("more than" in done.stdout) == omits
+    assert ("including the running clusters" in " ".join(done.stdout.split())) == includes

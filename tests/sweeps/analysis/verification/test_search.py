@@ -107,7 +107,7 @@ def test_each_group_keeps_the_safeguards(tmp_path):
     run_command(*sweep.split(), cwd=tmp_path)
     text = run_command("top", "s.db", "--per", "latency", cwd=tmp_path).stdout
     assert "all with election-timeout = 1000" in text
-    assert "the current election-timeout = 1000 sets the minimum" in " ".join(text.split())
+    assert "Shorter timeouts are not recommended" in " ".join(text.split())
 
 
 def test_a_frontier_has_each_configuration_in_its_worst_condition():
@@ -145,3 +145,11 @@ def test_an_outdated_sweep_with_stalls_is_not_simulated_again(monkeypatch, tmp_p
         text = str(result.recommend())
         assert text.startswith("Use election-timeout = 1000") and "tolerates" not in text
         assert result.top(per="election-timeout", where="needless_per_month<1")
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error::RuntimeWarning")
+def test_a_condition_without_a_lasting_leader_rejects_its_row_quietly():
+    vary = {"election-timeout": [500, 1000], "latency": [10, 220]}
+    with raftfast.sweep("etcd", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
+        assert [row["reason"] for row in result.recommend().rows()] == [None, "unstable"]

@@ -19,6 +19,7 @@ from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.scenarios.keys.scaling import scaled
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import Protocol, Timeouts
+from raftfast.scenarios.strategies.formulas import names_in
 from raftfast.scenarios.strategies.named_strategies import all_strategies, has_custom_timeouts
 from raftfast.scenarios.systems.settings import election_setting
 from raftfast.scenarios.variations.timeout_setting import (
@@ -30,40 +31,42 @@ from .bracket import SLOPE
 from .fit import SCALE, Fitted
 from .spikes import SHARE
 
+_TIMES_OF_RANGE = {"low_ms", "high_ms", "uniform_ms"}
 _ATTEMPTS = 6
 _GROWTH = (1.02, 2.0)
 """A value that misses the limit is followed by one that is larger by a factor in this range."""
 
 
 def follows_range(scenario: Scenario) -> bool:
-    """Return whether the range sets the timeouts. A user's own formula or code may ignore it."""
-    return scenario.strategy in all_strategies() or not has_custom_timeouts(scenario.timeouts)
+    """Return whether a longer range does what a factor does. A user's own rule may ignore it."""
+    if not has_custom_timeouts(scenario.timeouts):
+        return True
+    times = {name for name in names_in(scenario.timeouts.formula or "0") if name.endswith("_ms")}
+    return scenario.strategy in all_strategies() and times <= _TIMES_OF_RANGE
 
 
 def has_fixed_ratio(scenario: Scenario) -> bool:
     """Return whether a real system derives both ends of its range from one setting."""
     declared = scenario.declared_settings
     has_second_end = any(setting.part for setting in declared.values())
-    return election_setting(declared) in scenario.settings and not has_second_end
+    return election_setting(declared) is not None and not has_second_end
 
 
-def needs_code(advised: Scenario, environment: Scenario) -> bool:
+def needs_code(entrant: Scenario, environment: Scenario) -> bool:
     """Return whether a strategy, or a searched ratio, is more than a real system's settings."""
-    timeouts = advised.timeouts
-    has_own_rule = has_custom_timeouts(timeouts) or timeouts.code is not None
-    has_other_ratio = has_fixed_ratio(environment) and not has_fixed_ratio(advised)
-    return (
-        has_own_rule
-        or has_other_ratio
-        or advised.protocol.priority != environment.protocol.priority
-    )
+    unnamed = {"strategy": None, "parameters": None}
+    if not has_fixed_ratio(environment):
+        unnamed["election_ms"] = None
+    own, native = (structs.replace(one.timeouts, **unnamed) for one in (entrant, environment))
+    has_own_rule = has_custom_timeouts(entrant.timeouts) or entrant.timeouts.code is not None
+    return has_own_rule or own != native or entrant.protocol != environment.protocol
 
 
 def with_accepted_values(
     scenario: Scenario, fitted: Fitted, limit: float, crashes: float, size: int
 ) -> Fitted:
     """Add the first values from the factor upwards that meet the limit, or else the closest."""
-    has_setting = election_setting(scenario.declared_settings) in scenario.settings
+    has_setting = election_setting(scenario.declared_settings) is not None
     if fitted.problem or not (has_setting and follows_range(scenario)):
         return fitted
     setting = TimeoutSetting(scenario)

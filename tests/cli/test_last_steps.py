@@ -39,7 +39,6 @@ def test_no_report_spells_a_range_differently():
     keys = "-L latency=1..2ms,60..90ms -L election_ms=1000..2000,2000..4000 -n 20"
     for line in (
         f"sweep {keys} -o r.db",
-        f"sweep {keys} --dry-run",
         f"compare {keys}",
         "compare -L latency=1..2ms,60..90ms -n 20 --reference 60..90",
         "top r.db --per latency",

@@ -42,7 +42,7 @@ OUTPUTS = {
     "sweep many.db -j 1": "The 3 fastest of 42 individual points",
     "top s.db --by over_200ms --format md": "fraction of elections over 200 ms",
     "top s.db --frontier followed_ms.mean": "No point has values of both",
-    "top sample.db --importance --by mean": "you can ignore duplicate",
+    "top sample.db --importance --by mean": "election_ms.low has the largest effect",
     "trace --trial 0 --scenario partition-heal --format csv": ",partition,",
     "trace --trial 0 -p kind=steady -p writes_per_s=1 -p persist=50": "writes to its disk until",
 }

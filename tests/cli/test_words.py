@@ -185,7 +185,7 @@ def test_ratis_has_a_setting_for_the_maximum_timeout():
 @pytest.mark.slow
 def test_the_valid_points_of_a_grid_run_and_the_others_are_named():
     done = shell("sweep etcd -L election-timeout=500,2000 -L heartbeat-interval=100,500 -n5 -j1")
-    assert (done.returncode, done.stderr.count("heartbeat-interval = 500")) == (0, 2)
+    assert (done.returncode, done.stderr.count("skipped 2 points, because")) == (0, 1)
     with pytest.warns(Notice, match="skipped 2 points"):
         points = sweep("etcd", election_timeout=[500, 2000], heartbeat_interval=[100, 500])
     assert points["heartbeat_interval"].tolist() == [100, 100]

@@ -236,6 +236,10 @@ def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch)
     assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2
 
 
+def test_a_side_above_the_limit_does_not_beat_one_below_it():
+    assert _dominators({"quick": exactly(100, 1.01), "calm": exactly(120, 0.95)}) == {}
+
+
 def test_every_non_dominated_side_can_dominate_others():
     costs = {"quick": (100, 9), "calm": (500, 1), "slow": (200, 9), "slowest": (900, 2)}
     expected = {side: exactly(ms, rate) for side, (ms, rate) in costs.items()}

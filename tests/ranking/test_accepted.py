@@ -28,6 +28,7 @@ def text_of(board):
     return " ".join(str(board).split())
 
 
+@pytest.mark.follows("`raftfast run` repeats its figures")
 @pytest.mark.parametrize(
     ("preset", "stalls"),
     [
@@ -62,9 +63,10 @@ def test_a_ratio_that_no_setting_gives_is_searched_only_on_request():
     assert "uniform needs a change of the code of etcd-3.5." in text_of(searched)
 
 
-def test_a_strategy_that_the_system_lacks_needs_a_change_of_its_code():
-    board = ranked("etcd", "slots", fixed_parameters=True, trials=200)
-    assert "slots needs a change of the code of etcd-3.5." in text_of(board)
+@pytest.mark.parametrize("strategy", ["slots", "fixed", "by-log"])
+def test_a_strategy_that_the_system_lacks_needs_a_change_of_its_code(strategy):
+    board = ranked("etcd", strategy, fixed_parameters=True, trials=200)
+    assert f"{strategy} needs a change of the code of etcd-3.5." in text_of(board)
 
 
 def test_the_closest_value_is_shown_if_none_meets_the_limit():
@@ -92,3 +94,16 @@ def test_the_saved_winner_is_a_short_leader_crash_that_a_check_takes():
 def test_a_file_without_a_preset_states_no_defaults():
     board = ranked({"pre_vote": "on"}, fixed_parameters=True, trials=200)
     assert tomllib.loads(winner_file(board))["protocol"] == {"pre_vote": "on"}
+
+
+def test_a_strategy_that_also_reads_other_times_keeps_its_factor():
+    board = ranked("etcd", "phi-accrual", fixed_parameters=True, trials=200)
+    assert board.rows()[0]["settings"] == {}
+    assert "scale=" in text_of(board)
+
+
+@pytest.mark.parametrize(("stall_ms", "low_ms"), [((5, 20), 500), ((5000, 90_000), 50_000)])
+def test_a_range_that_is_given_as_a_key_stays_within_the_limits_of_the_system(stall_ms, low_ms):
+    board = ranked("etcd", stalls=(1, stall_ms), election_ms="1500..3000", trials=200)
+    assert board.timeouts_ms("uniform") == (low_ms, 2 * low_ms)
+    assert "refuses" not in text_of(board)

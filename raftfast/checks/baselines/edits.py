@@ -10,14 +10,17 @@ from typing import Any
 from raftfast.errors import InputError
 from raftfast.scenarios.loading.layers import merge_layers
 from raftfast.scenarios.scenario import Scenario
-from raftfast.scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts
+from raftfast.scenarios.schema import EVENTS, FORMULA, PARAMETERS, STRATEGY, Timeouts
 from raftfast.scenarios.strategies.named_strategies import timeouts_strategy_name
 from raftfast.scenarios.systems.setting_values import in_force
 from raftfast.scenarios.values.user_values import SETTINGS, Layer
+from raftfast.scenarios.variations.shared_faults import fault_of
 from raftfast.sweeps.specs.key_changes import KeyChange
 from .record import SAMPLE_KEYS, Record, key_differences, record_differences
 
 _UNIFORM = "uniform"
+_LAYOUT_KEYS = ("cluster.nodes", "cluster.witnesses", "cluster.learners", "network.places")
+_FAULT_KEYS = (EVENTS, "cluster.leader", "stop.duration_ms")
 
 
 def describe_changes(
@@ -46,6 +49,8 @@ def _following_keys(scenario: Scenario, before: Record, changed: Sequence[str]) 
     following: set[str] = set()
     if STRATEGY in edited and _strategy_name(before.scenario) != (scenario.strategy or _UNIFORM):
         following.update(key for key in changed if key.startswith((FORMULA, PARAMETERS)))
+    if fault_of(scenario) and any(key in _LAYOUT_KEYS for key in edited):
+        following.update(_FAULT_KEYS)  # A built-in fault is made for the cluster's servers.
     # A key that the user states is the likelier cause, and a strategy sets the most other keys.
     for cause in sorted(edited, key=lambda key: (not scenario.is_given(key), key != STRATEGY)):
         if cause in following:

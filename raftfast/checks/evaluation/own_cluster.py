@@ -20,7 +20,7 @@ from raftfast.runs.long_run.own_faults import (
     choose_faults,
     has_other_faults,
     scenario_crashes,
-    times_failover,
+    times_crash,
 )
 from raftfast.runs.long_run.precision import ROUGH, VERDICT
 from raftfast.runs.long_run.rate import ConfirmingRun
@@ -58,7 +58,7 @@ def measure_own_cluster(
     """
     guarded = guarded_metrics(scenario)
     is_wanted = bool(thresholds or (is_saved and guarded))
-    if not (is_wanted or (is_saved and times_failover(scenario))):
+    if not (is_wanted or (is_saved and times_crash(scenario))):
         return None
     rate_limits = [one.high or 0.0 for one in thresholds if _is_absolute_rate_limit(one)]
     needs_only_verdict = not is_saved and all(map(_is_absolute_rate_limit, thresholds))
@@ -83,7 +83,8 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     rate = evidence.rate
     unseen = run.interval[1] if (run := quiet_search(evidence)) else 0.0
     figures = {NEEDLESS: (rate.value, rate.low, rate.high + unseen)}
-    if expectation := evidence.expectation:
+    expectation = evidence.expectation
+    if expectation and expectation.leaderless < 1:
         for name in FAILOVERS:
             figures[name] = (getattr(expectation, name), *expectation.interval(name))
     return figures

@@ -73,14 +73,26 @@ class TimeoutSetting:
         """Return the values that give at least this shortest timeout, or else the largest one."""
         self._find_unrelated_refusals()
         accepted = self._accepted_values(self.changes)
+        accepted = accepted[accepted.index(self._first_within_bounds(accepted)) :]
+        if self._is_out_of_bounds(accepted[-1]):
+            accepted = accepted[: max(bisect_left(accepted, True, key=self._is_out_of_bounds), 1)]
         first = bisect_left(accepted, self._as_value(timeout_ms) - EPSILON)
-        values = accepted[min(first, len(accepted) - 1) :]
-        return values[values.index(self._first_within_bounds(values)) :]
+        return accepted[min(first, len(accepted) - 1) :]
 
     def with_value(self, value: int) -> SettingValues:
-        """Return a value of the setting, and those of the settings that keep their ratio to it."""
-        dependent = {other: round(ratio * value) for other, ratio in self._ratios.items()}
-        return {**self.changes, **dependent, self.name: value}
+        """Return a value of the setting, and those of the others that keep their ratio to it."""
+        if self._has_setting:
+            dependent = {other: round(ratio * value) for other, ratio in self._ratios.items()}
+            return {**self.changes, **dependent, self.name: value}
+        low_ms, high_ms = self._scenario.timeouts.election_ms
+        new_high_ms: float = round(value * high_ms / low_ms)
+        if tick_ms := self._scenario.timeouts.tick_ms:
+            new_high_ms = rounded(tick_ms * math.ceil(new_high_ms / tick_ms - EPSILON))
+        keys = {**self.changes, ELECTION: [value, new_high_ms]}
+        if self._scales_candidates:
+            candidate_ms = self._scenario.timeouts.candidate_range_ms
+            keys[CANDIDATE] = [round(value * end_ms / low_ms) for end_ms in candidate_ms]
+        return keys
 
     def _identify_setting(self) -> None:
         scenario = self._scenario
@@ -192,16 +204,6 @@ class TimeoutSetting:
 
     def _with_timeout(self, value: int) -> Scenario:
         """Return the scenario for any value, even if a subclass restricts `scenario`."""
-        if not self._has_setting:
-            low_ms, high_ms = self._scenario.timeouts.election_ms
-            new_high_ms: float = round(value * high_ms / low_ms)
-            if tick_ms := self._scenario.timeouts.tick_ms:
-                new_high_ms = rounded(tick_ms * math.ceil(new_high_ms / tick_ms - EPSILON))
-            keys = {**self.changes, ELECTION: [value, new_high_ms]}
-            if self._scales_candidates:
-                candidate_ms = self._scenario.timeouts.candidate_range_ms
-                keys[CANDIDATE] = [round(value * end_ms / low_ms) for end_ms in candidate_ms]
-            return self._scenario.replace(**keys)
         return self._scenario.replace(**self.with_value(value))
 
     def settings_of(self, scenario: Scenario) -> SettingValues:

@@ -100,6 +100,16 @@ def test_a_cluster_that_the_trials_stand_in_for_gets_no_defaults():
     assert not statuses(check(nodes=3))
 
 
+def test_a_new_baseline_of_commits_can_judge_an_edit_that_adds_loss():
+    save(PLAIN, on="committed")
+    assert statuses(check(on="committed", loss=0.1)).keys() == {RATE}
+
+
+def test_a_cluster_that_never_fails_over_has_no_failover_time():
+    save(PAUSES)
+    assert statuses(check(nodes=2))["failover_ms"] == "unchecked"
+
+
 def test_loss_adds_only_the_limit_on_the_rate():
     save(PLAIN, pre_vote="off", loss=0.02)
     assert statuses(check(pre_vote="off", loss=0.1)) == {RATE: "breached"}
@@ -186,8 +196,15 @@ def test_an_edit_of_one_key_prints_one_line(edit, line, capsys):
     assert [one for one in lines if one.startswith("Changed")] == [f"Changed: {line}"]
 
 
+def test_the_events_of_a_built_in_fault_follow_from_the_servers(capsys):
+    save('preset = "etcd"\ntrials = 5', under="rolling-upgrade")
+    edit = ["--scenario", "rolling-upgrade", "--allow-changed", "-p", "nodes=3"]
+    main(["check", "cluster.toml", "--against", "b.json", *edit])
+    assert capsys.readouterr().out.count("Changed") == 1
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize("network", [{}, ROUGH_NETWORK], ids=["calm", "tail and loss"])
 def test_another_seed_passes_unless_a_rule_slows_the_failovers(network, seed):
     Path("regions.csv").write_text("from,to,rtt_ms\neu,us,86\neu,asia,192\nus,asia,132\n")

@@ -492,11 +492,11 @@ def test_a_comparison_shows_its_progress(here):
     assert done.stderr.startswith("raftfast: 600 trials in ")
 
 
-def test_the_headline_quotes_the_verdict_on_a_metric_without_a_description(here, capsys):
+def test_the_headline_has_a_sentence_for_a_metric_of_both_sides(here, capsys):
     words = ["etcd-3.4", "etcd-3.5", "-p", "stop.limit_ms=1100", "-n", "200", "-q"]
     assert main(["compare", *words, "--metrics", "election_ms.faster"]) == 0
     out = " ".join(capsys.readouterr().out.split())
-    assert re.search(r'election_ms.faster is "slower in [\d.]+ %', out)
+    assert re.search(r"a trial is slower in [\d.]+ % of cases", out)
 
 
 @pytest.mark.slow

@@ -4,7 +4,8 @@ import pytest
 
 import raftfast
 from raftfast.comparisons.simulations import group_clusters
-from raftfast.comparisons.simulations.sweep_points import averages, compare_points
+from raftfast.comparisons.simulations.averages import averages
+from raftfast.comparisons.simulations.sweep_points import compare_points
 from raftfast.output.reports.compare.report import ComparisonReport
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command

@@ -8,7 +8,7 @@ import pytest
 import raftfast
 from raftfast import Notice, Scenario
 from raftfast.comparisons.metrics import names
-from raftfast.comparisons.simulations.sweep_points import averages
+from raftfast.comparisons.simulations.averages import averages
 from raftfast.output.pages import notebook
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.faults import builtin

@@ -19,7 +19,7 @@ from raftfast._util.wording import counted, number, shorten, shorten_all
 from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
 from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
-from raftfast.comparisons.simulations.sweep_points import averaged_rows
+from raftfast.comparisons.simulations.averages import averaged_rows
 from raftfast.runs.result import Result
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.statistics.estimate import Estimate

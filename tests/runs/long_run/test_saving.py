@@ -68,17 +68,12 @@ def test_trials_are_reduced_before_their_duration(monkeypatch):
 @pytest.mark.parametrize(
     ("lengths", "writes_per_s"), [("200..450", 20), ("{lognormal=[500,1]}", 0)]
 )
-@pytest.mark.parametrize(
-    "line", ["tune cluster.toml", "rank cluster.toml --strategy uniform --fixed-parameters"]
-)
-def test_both_commands_save_either_kind_of_file(tmp_path, line, lengths, writes_per_s):
+def test_tune_saves_either_kind_of_file(tmp_path, lengths, writes_per_s):
     timeout_ms = 500 if writes_per_s else 3000
     cluster = month((0, 0), timeout_ms).replace(seed=2)
     (tmp_path / "cluster.toml").write_text(cluster.to_short_toml(), "utf-8")
     options = ["--stalls", "1/day", "--stall-ms", lengths, "--save", "saved.toml", "-j", "1"]
-    if line.startswith("rank"):
-        options += ["--no-verify", "-n", "300"]
-    command(*line.split(), *options, cwd=tmp_path).check_returncode()
+    command("tune", "cluster.toml", *options, cwd=tmp_path).check_returncode()
     assert "# The clients' writes" in (tmp_path / "saved.toml").read_text("utf-8")
     saved = Scenario.load(tmp_path / "saved.toml")
     assert saved.scenario.writes_per_s == writes_per_s

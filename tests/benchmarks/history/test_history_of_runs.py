@@ -84,26 +84,22 @@ def test_every_format_has_each_file_and_the_same_step():
     names = [Path(path).name for path in paths]
     found = history(*paths)
     document = named_report(found).json()
-    of_files, trend = document["trends"]
+    (trend,) = document["trends"]
     assert [version["name"] for version in document["versions"]] == names
     assert [point["value"] for point in trend["values"]] == pytest.approx(levels_ms)
     assert (trend["first"], trend["last"]) == pytest.approx((10, 20))
     assert [(step["index"], step["version"]) for step in trend["steps"]] == [(3, names[3])]
-    assert [row["is_step"] for row in found.rows()] == 2 * [name == names[3] for name in names]
-    assert (of_files["metric"], trend["metric"]) == ("election_ms.mean", "election_ms.min")
+    assert [row["is_step"] for row in found.rows()] == [name == names[3] for name in names]
+    assert trend["metric"] == "election_ms.min"
     assert "mean" not in str(found)
     for words in ("3 versions in 9 files", "+100.0 %", f"{names[3]}, the first run of bbbbbbb"):
         assert words in str(found)
 
 
 @pytest.mark.parametrize("tool", [autosave, pytest_json])
-def test_joined_runs_keep_the_entries_of_single_files(tool):
-    def entries(commits):
-        rows = history(*runs(commits, [10, 11, 20, 21], tool)).rows()
-        return [{**row, "is_step": None} for row in rows]
-
-    apart = entries("abcd")
-    assert entries("aabb")[: len(apart)] == apart
+def test_joined_runs_have_an_entry_for_each_file(tool):
+    rows = history(*runs("aabb", [10, 11, 20, 21], tool)).rows()
+    assert len({row["version"] for row in rows}) == len(rows) == 4
 
 
 def test_the_text_names_steps_whose_files_have_long_names():

@@ -177,7 +177,7 @@ def test_a_strategy_without_leaders_is_dominated_when_leaders_stall():
     stalls = "--stalls", "1/day", "--stall-ms", "100..400", "-n5", "-p", "stop.limit_ms=1000"
     done = command("compare", "paper", "--strategy", "fixed", *stalls, "--progress", "plain")
     assert re.search(r"^fixed +never +beaten$", done.stdout, re.MULTILINE)
-    assert "2 running clusters" in done.stderr
+    assert "480 simulated crashes" in done.stderr
 
 
 @pytest.mark.parametrize(

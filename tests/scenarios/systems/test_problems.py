@@ -210,7 +210,7 @@ def test_tune_and_rank_state_problems(rough_rates, tmp_path):
     assert tuned.count("lower raft-store-max-leader-lease from 9 s to 4 s") == 1
     quickly = "--strategy uniform --no-verify --fixed-parameters -n 100"
     ranked = output(f"rank etcd {quickly} {stalls}")
-    assert ranked.count("etcd-3.5 refuses election-timeout") == 1
+    assert "election-timeout = 500" in ranked and "refuses" not in ranked
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from raftfast.comparisons.verdicts import percent
+from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.output.reports.rates import following_rate_text, rate_text
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.sweeps.analysis.decision.cells import is_time
@@ -50,6 +50,8 @@ def _change(recommendation: SweepRecommendation, current: int, winner: int) -> s
         return f"a change from {format_value(old, recommendation.by)} with"
     if abs(new - old) <= BAND * old:
         return "about the same as with"
+    if new >= 2 * old:
+        return f"{times_as(new / old)} long as with"
     return f"{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
 
 

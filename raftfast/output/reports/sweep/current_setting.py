@@ -61,4 +61,6 @@ def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> st
     is_known = math.isfinite(old + new) and not (failure and failure.has_stopped_early)
     if not is_known or max(old, new) < RARE_RATE:
         return ""
+    if new < RARE_RATE:
+        return f", which has {rate_text(old, 'needless election')}"
     return f", at {rate_text(new, 'needless election')} instead of {following_rate_text(old, new)}"

@@ -2,6 +2,7 @@
 
 import re
 
+import numpy as np
 import pytest
 
 import raftfast
@@ -25,8 +26,8 @@ def reasons(found, key):
 @pytest.mark.slow
 def test_the_verdict_gives_the_gain_and_the_cost_of_the_change():
     found, text = recommended("etcd", {TIMEOUT: [500, 1000, 2000, 4000]}, stalls=STALLS)
-    cost = r"That is \d+ % more than with your current 1000, at hardly any needless elections"
-    assert re.search(rf"{cost} instead of \d\.\d a month\.", text)
+    cost = r"That is \d+ % more than with your current 1000"
+    assert re.search(rf"{cost}, which has \d\.\d needless elections a month\.", text)
     assert "x now 1000" in text
     assert reasons(found, TIMEOUT) == {
         "500": "unstable",
@@ -81,6 +82,6 @@ def test_a_missed_constraint_has_its_own_reason():
 def test_the_plot_marks_the_current_setting(stalls):
     vary = {TIMEOUT: [1000, 2000]}
     with raftfast.sweep("etcd", vary=vary, trials=200, stalls=stalls, jobs=1) as result:
-        axes = result.plot()
+        axes = np.ravel(result.plot())[0]
     texts = [text.get_text() for text in (*axes.texts, *axes.get_yticklabels())]
     assert sum("now" in text for text in texts) == 1

@@ -63,3 +63,13 @@ def test_two_strategies_with_one_distribution_get_no_winner(keys):
     compared = raftfast.compare(*sides, stalls=(1, (50, 400)))
     assert NO_DIFFERENCE in " ".join(str(compared).split())
     assert not any(side.beaten_by for side in compared.prices)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1, 4])
+def test_a_single_needless_election_does_not_leave_the_other_side_as_the_winner(seed):
+    sides = [raftfast.Scenario.of(None, strategy=one, **TAIL) for one in ("uniform", MIRROR)]
+    compared = raftfast.compare(*sides, seed=seed)
+    calmer, other = sorted(side.expectation.needless_per_month for side in compared.prices)
+    assert calmer < 1 < other
+    assert "is stable" not in " ".join(str(compared).split())

@@ -111,7 +111,7 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     wide = Medium.terminal(100)
     assert_says(found, expected, ["interpolated", "assumed"], medium=wide, is_verbose=True)
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))
-    assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... 1 a ... 1 b")
+    assert_says(found, "tie for first place, and take 20 % less time than c. ... 1 a ... 1 b")
 
 
 def test_the_worst_environment_of_the_winner_is_named():

@@ -386,7 +386,7 @@ def test_the_fault_is_called_scenario_in_frames_and_rows(folder, faults):
     ("system", "is_rejected"),
     [
         ("k3s", True),
-        ("pd -p tick-interval=100", True),
+        ("pd -p tick-interval=100", False),  # It loses its lease in every crash, also today.
         ("etcd -p clients.lease=patroni", True),
         ("etcd", False),
     ],

@@ -115,7 +115,10 @@ def is_same_cluster(first: Scenario, other: Scenario) -> bool:
 
 def _scaled_tables(scenario: Scenario) -> tuple[Timeouts, Protocol]:
     timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
-    return structs.replace(timeouts, scale=None), protocol
+    if timeouts.backoff == "none":  # The factor has also scaled these unused times.
+        timeouts = structs.replace(timeouts, backoff_ms=0, backoff_max_ms=0)
+    range_ms = tuple(round(end_ms, 6) for end_ms in timeouts.election_ms)
+    return structs.replace(timeouts, scale=None, election_ms=range_ms), protocol
 
 
 def _measure(cluster: Scenario, limit: float, crashes: float, size: int) -> Expectation:

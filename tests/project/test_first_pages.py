@@ -30,7 +30,11 @@ wal: (groupid=0, jobs=1): err= 0: pid=10073: Sun Jan  3 15:23:24 2027
 @pytest.mark.parametrize(
     ("table", "replaced_keys", "alternative"),
     [
-        ("[network]", ("matrix_rtt_ms", "places"), 'latency_ms = { ping = "ping.txt" }'),
+        (
+            "[network]",
+            ("matrix_rtt_ms", "places", "overhead_ms"),
+            'latency_ms = { ping = "ping.txt" }',
+        ),
         ("[node]", ("persist_ms",), 'persist_ms = { samples = "fio.txt" }'),
     ],
     ids=["ping", "fio"],

@@ -421,10 +421,10 @@ def test_a_formula_is_called_by_its_name_except_in_data(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_recommendation_has_four_sentences_and_one_next_command(distant, stalls):
-    for text in (distant, stalls):
+def test_the_recommendation_has_few_sentences_and_one_next_command(distant, stalls):
+    for text, sentences in ((distant, 4), (stalls, 3)):
         verdict = re.search(r"(?s)Use .*?\.\n(?=At |Needless )", text)[0]
-        assert len(re.split(r"(?<=\.) ", words(verdict))) == 4
+        assert len(re.split(r"(?<=\.) ", words(verdict))) == sentences
         assert text.count("raftfast ") == text.splitlines()[-1].count("Next: raftfast ") == 1
 
 

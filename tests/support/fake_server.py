@@ -4,7 +4,7 @@
 
 It has no network. The servers of a cluster share a file with the process id of their leader. If the
 leader has been dead or stopped for DELAY_MS, the first server to notice takes its place.
-While a leader accepts writes, its folder has a file "writable".
+While a leader accepts writes, the path "writable" exists in its folder.
 """
 
 # ruff: noqa: T201
@@ -37,7 +37,7 @@ if habit == "forks" and not os.fork():
 shared = os.open("../leader", os.O_RDWR | os.O_CREAT)
 known, missing_s, writable_s = None, None, None
 write_delay_s = {"late": 2, "readonly": 1e9}.get(habit, 0)
-if os.path.exists("writable"):
+if os.path.lexists("writable"):
     os.remove("writable")
 while True:
     leader = int(os.pread(shared, 20, 0) or 0)
@@ -59,7 +59,10 @@ while True:
             writable_s = time.monotonic() + (write_delay_s if leader else 0)
         fcntl.flock(shared, fcntl.LOCK_UN)
     if writable_s and time.monotonic() >= writable_s:
-        os.close(os.open("writable", os.O_CREAT))
+        # A link to this process breaks when it ends. A file would let a restarted server accept
+        # writes until it has removed the file.
+        if not os.path.lexists("writable"):
+            os.symlink(f"/proc/{os.getpid()}", "writable")
         writable_s = None
     known = leader
     time.sleep(0.005)

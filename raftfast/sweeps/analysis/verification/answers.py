@@ -30,7 +30,7 @@ def answer(
     """Add the answers to what is `known`, in an order that does not depend on the workers."""
     needs = list(dict.fromkeys(needs))
     known.answers.update(need.kind for need in needs)
-    for topic, row, _, _ in needs:
+    for topic, row, *_ in needs:
         if topic == Topic.RULES:
             _apply_rules(known, problems, row)
         elif topic == Topic.MARGIN:
@@ -41,11 +41,11 @@ def answer(
     simulated = [need for need in needs if need.topic in _SIMULATED]
     _measure_current_leases(simulated, known, measurements, problems)
     results = measurements.results([_task(known, need) for need in simulated])
-    for (topic, row, column, stage), result in zip(simulated, results, strict=True):
-        cell = row, column
-        if topic == Topic.CLUSTER:
-            known.record(cell, stage, result)
-        elif topic == Topic.TRIALS:
+    for need, result in zip(simulated, results, strict=True):
+        cell = need.row, need.column
+        if need.topic == Topic.CLUSTER:
+            known.record(cell, need.stage, result)
+        elif need.topic == Topic.TRIALS:
             assert known.setup.bounds is not None
             known.setup.bounds.sharpen(cell, *result)
         else:

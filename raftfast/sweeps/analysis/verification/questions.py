@@ -7,7 +7,7 @@ and wherever another row has failed. The *leaders* are the best rows of the sing
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from enum import Enum, auto
 from itertools import chain
 from typing import NamedTuple
@@ -52,16 +52,18 @@ class Topic(Enum):
 
 
 class Need(NamedTuple):
-    """An open question."""
+    """An open question. `is_of_rival` says that it concerns the winner, and not the leaders."""
 
     topic: Topic
     row: int
     column: int = 0
     stage: Stage = Stage.NONE
+    is_of_rival: bool = False
 
     @property
-    def kind(self) -> tuple[Topic, Stage]:
-        return self.topic, self.stage
+    def kind(self) -> Hashable:
+        # Many questions about the leaders do not predict that many rivals will follow.
+        return self.topic, self.stage, self.is_of_rival
 
 
 def rival_needs(known: Knowledge) -> list[Need]:
@@ -162,7 +164,8 @@ def _rival_needs(known: Knowledge, may_win: Bools, row: int, regrets: Floats) ->
     is_precise = known.stages[row] == Stage.PRECISE
     doubts = np.where(is_precise, -np.inf, regrets[row])
     count = max(is_precise.sum(), 1)
-    return _step(known, may_win, row, np.argsort(-doubts, kind="stable")[:count].tolist())
+    needs = _step(known, may_win, row, np.argsort(-doubts, kind="stable")[:count].tolist())
+    return [need._replace(is_of_rival=True) for need in needs]
 
 
 def _step(known: Knowledge, may_win: Bools, row: int, columns: Sequence[int]) -> list[Need]:
@@ -175,7 +178,7 @@ def _step(known: Knowledge, may_win: Bools, row: int, columns: Sequence[int]) ->
     return cheap_needs or failure_needs or time_needs or _verdict_needs(known, row)
 
 
-def _width(known: Knowledge, kind: tuple[Topic, Stage], count: int) -> int:
+def _width(known: Knowledge, kind: Hashable, count: int) -> int:
     """Return how many runners-up may follow each of `count` questions of a kind."""
     return known.answers[kind] // (_WASTE_DIVISOR * count)
 

@@ -33,6 +33,12 @@ class LongWrites:
         self.at_leader_ns = 0
         self.longest_ns = 0  # the longest write before the result of `first_harmful`
 
+    def make_room(self, leader: int, now: int, period: int) -> bool:
+        """Return whether all short writes are harmless, if necessary by tolerating no loss."""
+        if self.deadlines.misses_max > 0 and not self.measure(leader, now, period):
+            self.deadlines.admit_no_loss(0)  # Losses are usually much rarer than short writes.
+        return self.measure(leader, now, period)
+
     def measure(self, leader: int, now: int, period: int) -> bool:
         """Set the spare times, and return whether all short writes are harmless."""
         self.begin_chain()
@@ -40,7 +46,7 @@ class LongWrites:
             return True
         if not self.blocks_all and self.clock.tick[leader] < self.writes.short_ns:
             return False
-        gap_ns = (self.deadlines.misses_max + 1) * period + self.latency.max_ns
+        gap_ns = (self.deadlines.misses_max + 1) * (period + self.poll_ns()) + self.latency.max_ns
         # The running timers count as if the previous heartbeat had restarted them.
         timeout_ns = min(self.deadlines.shortest_ns, self.deadlines.first_expiry - now + period)
         self.timer_spare_ns = timeout_ns - gap_ns - 1
@@ -48,6 +54,7 @@ class LongWrites:
             window_ns = self.deadlines.quorum_window(leader, period)
             if self.raft.checks_quorum == QUORUM_CHECK_PERIODIC:
                 window_ns -= period  # The check after a late heartbeat comes early.
+                window_ns -= self.raft.heartbeats_per_check[leader] * self.poll_ns()
             elif not self.raft.has_quorum_responded(leader, now - period):
                 return False
             self.quorum_spare_ns = window_ns - gap_ns - self.latency.max_ns - 1
@@ -72,7 +79,8 @@ class LongWrites:
         The writes of a *chain* are so close together that they could all delay the same message.
         """
         absorbed_ns = period if self.blocks_all else self.clock.tick[leader]
-        reach_ns = (self.deadlines.misses_max + 2) * period + 2 * self.latency.max_ns
+        gap_ns = period + self.poll_ns()
+        reach_ns = (self.deadlines.misses_max + 2) * gap_ns + 2 * self.latency.max_ns
         self.longest_ns = self.writes.short_ns
         chain_until = 0
         at = now
@@ -99,6 +107,11 @@ class LongWrites:
                 return at
             self.longest_ns = max(self.longest_ns, duration_ns)
             chain_until = max(chain_until, at + duration_ns + reach_ns + self.writes.short_ns)
+
+    @inline
+    def poll_ns(self) -> int:
+        """Return by how much the interval after a late heartbeat can differ from the period."""
+        return self.clock.poll_high if self.blocks_all else 0
 
     def delay_ns(self) -> int:
         """Return the longest time for which a passed write holds up a message."""

@@ -133,6 +133,10 @@ def test_a_confirming_run_looks_only_for_what_the_estimate_can_miss(keys, causes
         ("etcd-3.4", {"loss": 0.01}, False),
         ("paper", {"loss": 0.01}, False),
         ("logcabin", {"latency": {"p50": 2.5, "p99": 47}}, False),
+        ("paper", {"latency": "1..75"}, True),
+        ("paper", {"latency": "1..82"}, False),  # A plain run has several elections an hour.
+        ("nomad", {"latency": "1..200"}, True),
+        ("nomad", {"latency": "1..400"}, False),  # The leader's lease is shorter than the timeout.
     ],
 )
 def test_harmless_loss_and_tails_need_no_simulation(name, keys, is_harmless):

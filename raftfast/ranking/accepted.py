@@ -54,7 +54,8 @@ def has_fixed_ratio(scenario: Scenario) -> bool:
 
 def needs_code(entrant: Scenario, environment: Scenario) -> bool:
     """Return whether a strategy, or a searched ratio, is more than a real system's settings."""
-    unnamed = {"strategy": None, "parameters": None}
+    # A named strategy unsets first_ms, which applies only to a server that has just started.
+    unnamed = {"strategy": None, "parameters": None, "first_ms": None}
     if not has_fixed_ratio(environment):
         unnamed["election_ms"] = None
     own, native = (structs.replace(one.timeouts, **unnamed) for one in (entrant, environment))

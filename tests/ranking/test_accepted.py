@@ -36,6 +36,7 @@ def text_of(board):
         ("consul", LONG_STALLS),
         ("hashicorp-raft", LONG_STALLS),
         ("logcabin", STALLS),
+        ("braft", LONG_STALLS),
         ("tikv", STALLS),
         ("paper", STALLS),
     ],
@@ -67,6 +68,12 @@ def test_a_ratio_that_no_setting_gives_is_searched_only_on_request():
 def test_a_strategy_that_the_system_lacks_needs_a_change_of_its_code(strategy):
     board = ranked("etcd", strategy, fixed_parameters=True, trials=200)
     assert f"{strategy} needs a change of the code of etcd-3.5." in text_of(board)
+
+
+def test_a_strategy_keeps_the_setting_whose_first_timeout_it_unsets():
+    board = ranked("braft", stalls=LONG_STALLS, trials=200)
+    assert list(board.rows()[0]["settings"]) == ["election_timeout_ms"]
+    assert "change of the code" not in text_of(board)
 
 
 def test_the_closest_value_is_shown_if_none_meets_the_limit():

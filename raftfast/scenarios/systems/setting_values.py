@@ -150,6 +150,11 @@ def _is_overridden(merged: Given, key: str) -> bool:
     return merged.rank.get(key, 0) > _rank(merged, key)
 
 
+def _is_reset(merged: Given, key: str) -> bool:
+    """Return whether a named strategy has unset a key. Its setting still gives the other keys."""
+    return key in merged.replaced and merged.values[key] is None
+
+
 def _may_cap(merged: Given, name: str, key: str) -> bool:
     """Return whether a key is set no higher than the declarations, or below the setting `name`."""
     key_rank = merged.rank.get(key, 0)
@@ -232,7 +237,7 @@ def in_force(merged: Given) -> dict[str, float]:
     are_applied = any(map(is_setting, merged.values))
     simulated = {}
     for name, setting in merged.declared.items():
-        if any(_is_overridden(merged, key) for key in setting.sets):
+        if any(_is_overridden(merged, key) for key in setting.sets if not _is_reset(merged, key)):
             continue
         if follows_election_key(merged, name) or (are_applied and _has_other_start(merged, name)):
             continue

@@ -21,7 +21,8 @@ from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import Protocol, Timeouts
 from raftfast.scenarios.strategies.formulas import names_in
 from raftfast.scenarios.strategies.named_strategies import all_strategies, has_custom_timeouts
-from raftfast.scenarios.systems.settings import election_setting
+from raftfast.scenarios.systems.problems import LEASE
+from raftfast.scenarios.systems.settings import ELECTION, election_setting
 from raftfast.scenarios.variations.timeout_setting import (
     SettingValues,
     TimeoutSetting,
@@ -99,12 +100,24 @@ def _rounded_up(value: float) -> int:
 
 
 def _settings(scenario: Scenario, setting: TimeoutSetting, value: int) -> SettingValues:
-    """The factor has also scaled the leader's lease, which may have a setting of its own."""
+    """Return the values for a timeout, with a leader's lease that grows as it does by a factor."""
     settings = setting.with_value(value)
+    growth = value / setting.current
     lease = lease_setting(scenario)
-    if lease in scenario.settings and lease is not None:
-        settings[lease] = round(scenario.settings[lease] * value / setting.current)
+    if lease is not None and lease in scenario.settings:
+        settings[lease] = round(scenario.settings[lease] * growth)
+    elif setting.name == ELECTION and _has_derived_lease(scenario):
+        # The key stands in for a setting that would have changed the lease as well.
+        settings[LEASE] = round(scenario.protocol.check_quorum_ms * growth)
     return settings
+
+
+def _has_derived_lease(scenario: Scenario) -> bool:
+    """Return whether the system's setting for its timeout also determines the leader's lease."""
+    return any(
+        ELECTION in setting.sets and LEASE in (*setting.sets, *setting.defaults)
+        for setting in scenario.declared_settings.values()
+    )
 
 
 def is_same_cluster(first: Scenario, other: Scenario) -> bool:

@@ -114,3 +114,10 @@ def test_a_range_that_is_given_as_a_key_stays_within_the_limits_of_the_system(st
     board = ranked("etcd", stalls=(1, stall_ms), election_ms="1500..3000", trials=200)
     assert board.timeouts_ms("uniform") == (low_ms, 2 * low_ms)
     assert "refuses" not in text_of(board)
+
+
+@pytest.mark.parametrize("preset", ["consul", "braft", "hashicorp-raft"])
+def test_the_lease_grows_with_a_range_that_is_given_as_a_key(preset):
+    board = ranked(preset, stalls=(1, (500, 4000)), election_ms="2500..5000", trials=200)
+    assert board.rows()[0]["needless_per_month"] <= 1
+    assert "No value that the system accepts" not in text_of(board)

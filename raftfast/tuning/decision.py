@@ -85,7 +85,8 @@ Reasons for keeping the current timeout:
 - "misfit": The simulation of the current timeout disagrees with the observed elections.
 - "unknown change": The timeout is not shortened, because stalls do not explain some elections.
 - "too small": The cluster has too few members to replace a leader.
-- "no leader": The cluster, or one of its members, has no leader at the end of the data.
+- "no leader": The cluster, or one of its members, has no leader at the end of the data. Or
+  the simulated cluster often elects no leader after a crash.
 - "unknown timeout": The data contradict the default timeout, but do not show the real timeout.
 """
 WITHOUT_RATES = (

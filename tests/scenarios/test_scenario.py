@@ -377,15 +377,17 @@ def test_errors_about_several_keys_name_the_highest_layer(
 
 def test_keys_without_an_effect_are_rejected(tmp_path: Path) -> None:
     crash = Scenario.preset("paper", ["stop.duration_ms=900"])
-    assert refusal(crash.check_effects) == (
+    (error,) = crash.without_effect()
+    assert str(error) == (
         "-p: stop.duration_ms: value 900: "
         'has no effect with stop.on = "leader"; it needs "duration"'
     )
-    crash.under("rejoin").check_effects()
+    assert not crash.under("rejoin").without_effect()
     # An option can turn off what a file describes.
     path = file(tmp_path, "timeouts = {backoff = 'failures', backoff_factor = 3}")
-    Scenario.load(path, ["timeouts.backoff=none"]).check_effects()
-    assert refusal(Scenario.load(path, ["timeouts.backoff_ms=9"]).check_effects) == (
+    assert not Scenario.load(path, ["timeouts.backoff=none"]).without_effect()
+    (error,) = Scenario.load(path, ["timeouts.backoff_ms=9"]).without_effect()
+    assert str(error) == (
         "-p: timeouts.backoff_ms: value 9: has no effect with timeouts.backoff = "
         '"failures"; it needs "lost-elections" or "kafka-2024"'
     )

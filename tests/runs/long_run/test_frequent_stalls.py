@@ -148,7 +148,7 @@ def test_stalls_that_cause_no_campaign_leave_the_failover_within_its_margins(str
 @pytest.mark.slow
 def test_kept_timeouts_have_about_the_elections_of_plain_runs():
     plain_per_month = 1.26  # from 540 months with a crash a month
-    estimate = long_trials("etcd", (200, (100, 1200))).needless_per_month(1000)
+    estimate = long_trials("etcd", (200, (100, 1200))).rate(1000).value
     assert plain_per_month / 1.5 < estimate < 2 * plain_per_month
 
 
@@ -157,7 +157,7 @@ def test_rare_long_stalls_are_found_among_very_many_short_ones():
     lengths = {"mixture": [[1 - 1e-6, 74], [1e-6, 1000]]}
     trials = long_trials("paper", (1e5, lengths), latency_ms=0.1)
     assert trials.has_stages
-    assert trials.needless_per_month(240) == pytest.approx(0.1 * MONTH_DAYS, rel=0.1)
+    assert trials.rate(240).value == pytest.approx(0.1 * MONTH_DAYS, rel=0.1)
 
 
 @pytest.mark.slow

@@ -114,7 +114,7 @@ def test_harmless_stalls_within_the_memory_get_no_rate(per_day, is_declined):
         with pytest.raises(UnmeasurableError, match="remembers the harmless stalls"):
             LongTrials(cluster, scenario_stall_rates(cluster))
     else:
-        assert LongTrials(cluster, scenario_stall_rates(cluster)).needless_per_month(50) < 3
+        assert LongTrials(cluster, scenario_stall_rates(cluster)).rate(50).value < 3
 
 
 @pytest.mark.slow
@@ -170,4 +170,4 @@ class WithOwnNumbers:
 @pytest.mark.slow
 def test_random_numbers_are_no_memory_of_stalls():
     cluster = with_stalls(THREE.with_strategy(WithOwnNumbers), (1, (10, 200)))
-    assert LongTrials(cluster, scenario_stall_rates(cluster)).needless_per_month(50) > 1
+    assert LongTrials(cluster, scenario_stall_rates(cluster)).rate(50).value > 1

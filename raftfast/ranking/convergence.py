@@ -29,7 +29,7 @@ from raftfast.core.config import EngineConfig
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios.scenario import Scenario
-from raftfast.scenarios.schema import Cluster
+from raftfast.scenarios.schema import EVENTS, Cluster
 from raftfast.scenarios.simulated import Simulated
 from raftfast.scenarios.strategies.formulas import names_in
 from raftfast.statistics.columns import COLUMNS
@@ -56,7 +56,6 @@ VERDICT = Window(100, 200, 16)
 _SCREENS = (Window(10, 25, 8), Window(100, 200, 1))
 """A fault needs a verdict only if it fails one of these cheaper tests. An earlier window would miss
 backoffs, and the late window finds timeouts that drift."""
-_EVENTS = "scenario.event"
 _ENUMERATED_NODES_MAX = 5
 _SAMPLED_FAULTS = 100  # Each is tried with and without writes, like the 89 faults of five servers.
 _WRITES_PER_TIMEOUT = 20  # A server that is cut off then falls behind before it campaigns.
@@ -178,7 +177,7 @@ class Judge:
             "cluster.terms": scenario.cluster.terms and [1] * scenario.cluster.nodes,
             "network.loss": 0,
             "network.link": lossless_links,
-            _EVENTS: [],
+            EVENTS: [],
         }
         self._healthy = {
             key: value for key, value in healthy.items() if scenario.value(key) != value
@@ -257,10 +256,10 @@ class Judge:
         """Return the scenario of `_keys`, from parts that are validated once for all faults."""
         keys = self._keys(fault)
         events = [
-            self._part({**self._healthy, _EVENTS: [event]}).scenario.event[0]
-            for event in keys[_EVENTS]
+            self._part({**self._healthy, EVENTS: [event]}).scenario.event[0]
+            for event in keys[EVENTS]
         ]
-        base = self._part({**keys, _EVENTS: []})
+        base = self._part({**keys, EVENTS: []})
         tables = {field.name: getattr(base, field.name) for field in fields(Simulated)}
         tables["scenario"] = replace(base.scenario, event=tuple(events))
         return Simulated(**tables)
@@ -285,7 +284,7 @@ class Judge:
             "cluster.leader": fault.leader,
             "scenario.kind": "steady",
             "scenario.writes_per_s": float(f"{writes_per_s:.2g}"),
-            _EVENTS: events,
+            EVENTS: events,
             "stop.on": "duration",
             "stop.duration_ms": VERDICT.end * self.timeout_ms,
             "stop.limit_ms": VERDICT.end * self.timeout_ms,

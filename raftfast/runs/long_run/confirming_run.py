@@ -24,6 +24,7 @@ from raftfast.runs.worker import Worker
 from raftfast.scenarios.scenario import Scenario
 from .hazards import missed_causes
 from .rate import QUIET_MONTHS, ConfirmingRun, MonthlyRate
+from .schedule import MONTH_NS
 from .stalls import MONTH_MS, steady
 from .work import event_cost
 
@@ -40,7 +41,6 @@ _CLUSTERS = 8
 """A cluster keeps its timeouts and the phases of its ticks, so several share the run."""
 _WIDTH_MAX = 0.75
 """A run may end early once the interval of the rate is narrower than this fraction of the rate."""
-_MONTH_NS = MONTH_MS * NS_PER_MS
 
 
 class SteadyOutcome(NamedTuple):
@@ -103,19 +103,19 @@ def confirming_run(
     # The estimate has all slow writes, which would use up most of the budget.
     trials = SteadyTrials(steady(cluster, [], MONTH_MS).replace(writes_per_s=0))
     budget = share * work_budget(trials)
-    longest_ns = math.ceil(min(QUIET_MONTHS * _MONTH_NS, budget / trials.work_per_ns) / _CLUSTERS)
+    longest_ns = math.ceil(min(QUIET_MONTHS * MONTH_NS, budget / trials.work_per_ns) / _CLUSTERS)
     duration_ns = FIRST_HEARTBEATS * trials.config.heartbeat_ns
     trial = 0
     while run.months < QUIET_MONTHS and not _is_known(estimate, run, limit):
         if trials.work >= budget or trials.simulated_events >= _OVERRUN_MAX * budget:
             return run._replace(is_cut_short=True)
-        missing_ns = math.ceil((QUIET_MONTHS - run.months) * _MONTH_NS) + NS_PER_MS
+        missing_ns = math.ceil((QUIET_MONTHS - run.months) * MONTH_NS) + NS_PER_MS
         duration_ns = max(min(duration_ns, longest_ns, missing_ns), trials.config.heartbeat_ns)
         try:
             elections = trials.run(trial, duration_ns).elections
         except RaftfastError:  # The trial has reached a limit of the simulator.
             return run._replace(is_cut_short=True)
-        months = run.months + duration_ns / _MONTH_NS
+        months = run.months + duration_ns / MONTH_NS
         run = run._replace(elections=run.elections + elections, months=months)
         duration_ns *= GROWTH
         trial += 1

@@ -19,6 +19,7 @@ from raftfast.scenarios.schema import Protocol, Timeouts, check_value
 from raftfast.scenarios.values.user_values import SETTINGS, Given, Layer
 from raftfast.scenarios.values.value_types import rounded
 from .settings import (
+    CANDIDATE,
     ELECTION,
     EXPECTED,
     PLAIN_KEYS,
@@ -33,7 +34,6 @@ from .settings import (
 from .system_limits import has_movable_max, heartbeats_to_exceed
 
 _BOUNDS = {"at least": operator.ge, "above": operator.gt, "at most": operator.le}
-_CANDIDATE = "timeouts.candidate_ms"
 _TICK = "timeouts.tick_ms"
 
 
@@ -294,7 +294,7 @@ def implied_values(
     def range_ms(key: str, name: str) -> tuple[float, float]:
         table, _, field = key.partition(".")
         value = getattr(timeouts if table == "timeouts" else protocol, field)
-        if key == _CANDIDATE:
+        if key == CANDIDATE:
             value = value or timeouts.election_ms
         if not value or isinstance(value, str):  # A key that is turned off keeps its default.
             return _range_in_layer(declaring, key, name)
@@ -325,7 +325,7 @@ def _derived(
 def _range_in_layer(layer: Layer, key: str, name: str) -> tuple[float, float]:
     """Return both ends of a key's range in a layer. A single number counts as both ends."""
     # Candidates use the followers' timeouts unless they have their own range.
-    if key == _CANDIDATE and key not in layer.values:
+    if key == CANDIDATE and key not in layer.values:
         key = ELECTION
     if key in layer.values:
         bounds = as_tuple(check_value(key, layer.values[key], layer.source))
@@ -383,11 +383,11 @@ def _is_replaced(merged: Given, name: str) -> bool:
 
 def follows_election_key(merged: Given, name: str) -> bool:
     """Return whether a setting that is not given leaves candidates with a range from a key."""
-    is_unset = _CANDIDATE not in merged.layer(SETTINGS).values
+    is_unset = CANDIDATE not in merged.layer(SETTINGS).values
     if PREFIX + name in merged.values or not is_unset:
         return False
     election = election_setting(merged.declared)
-    sets_candidates = merged.declared[name].sets.keys() == {_CANDIDATE}
+    sets_candidates = merged.declared[name].sets.keys() == {CANDIDATE}
     return sets_candidates and election is not None and _is_replaced(merged, election)
 
 

@@ -15,12 +15,10 @@ from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.systems import setting_values, settings
 from raftfast.scenarios.systems.problems import LEASE, WHOLE_NUMBER, Severity
+from raftfast.scenarios.systems.settings import CANDIDATE, ELECTION, HEARTBEAT
 from raftfast.scenarios.systems.system_limits import heartbeats_to_exceed
 from raftfast.scenarios.values.value_types import rounded
 
-ELECTION = "timeouts.election_ms"
-CANDIDATE = "timeouts.candidate_ms"
-HEARTBEAT = "timeouts.heartbeat_ms"
 _PROBE_FACTOR = 1.05
 """The search for the shortest timeout that the system accepts grows by this factor at each step."""
 _PROBE_MAX_MS = 1_000_000

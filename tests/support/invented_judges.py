@@ -6,8 +6,8 @@ from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.rate import MonthlyRate
 
 
-def judge_with(expectation, rough_per_month=None, **trials):
-    """`trials` are the attributes of the judge's trials."""
+def judge_with(expectation, rough_per_month=None, **attributes):
+    """`attributes` are the judge's other members, such as `months`."""
 
     def measure(effort, *_, **__):
         per_month = expectation.needless_per_month
@@ -16,4 +16,4 @@ def judge_with(expectation, rough_per_month=None, **trials):
         rough = per_month if rough_per_month is None else rough_per_month
         return Evidence(Effort.ROUGH, MonthlyRate(rough, 0, 0))
 
-    return SimpleNamespace(measure=measure, trials=SimpleNamespace(**trials))
+    return SimpleNamespace(measure=measure, **attributes)

@@ -94,7 +94,7 @@ class ClusterJudge:
                 return Evidence(effort, NO_ELECTIONS)
             self._require_lasting_leaders()
         if effort == Effort.GLANCE:
-            if per_month := self.trials.rate_far_above(limit):
+            if per_month := self._trials.rate_far_above(limit):
                 return Evidence(effort, MonthlyRate(per_month, limit, math.inf))
             effort = Effort.ROUGH
 
@@ -104,7 +104,7 @@ class ClusterJudge:
         rate = self._estimate(size)
         leaderless = 0.0
         if self._precision.screens_leaders and has_spare_voter(self.cluster):
-            leaderless = self.trials.leaderless(size)
+            leaderless = self._trials.leaderless(size)
         run = None
         if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX:
             is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
@@ -120,10 +120,32 @@ class ClusterJudge:
         """Whether a settled rate takes the compiled backend seconds, and the other one minutes."""
         if not has_other_candidates(self.cluster):
             return False
-        return network_may_depose(self.cluster) or self.trials.has_stages
+        return network_may_depose(self.cluster) or self._trials.has_stages
+
+    @property
+    def months(self) -> float:
+        """The time for which each simulated cluster runs."""
+        return self._trials.months
+
+    @property
+    def detection_ms(self) -> float:
+        """The median time from a crash to the first campaign, from only a few crashes."""
+        return self._trials.detection_ms
+
+    def detections_ms(self, size: int) -> list[float]:
+        """Return each of FAILOVERS as it would be with instant elections."""
+        return self._trials.detections_ms(size)
+
+    @property
+    def has_risky_writes(self) -> bool:
+        return self._trials.has_risky_writes
+
+    @property
+    def has_early_elections(self) -> bool:
+        return self._trials.has_early_elections
 
     @cached_property
-    def trials(self) -> LongTrials:
+    def _trials(self) -> LongTrials:
         """The trials for the rate. Their cluster lacks any cause that elections would end."""
         if self._self_ending:
             return self._long_trials(self._self_ending.settled, self._precision)
@@ -158,7 +180,7 @@ class ClusterJudge:
             raise NoLeaderError("a running cluster replaces each new leader without any fault")
 
     def _estimate(self, size: int) -> MonthlyRate:
-        rate = self.trials.rate(size)
+        rate = self._trials.rate(size)
         return self._self_ending.added_to(rate, self._crashes) if self._self_ending else rate
 
     def _settled(self, rate: MonthlyRate, size: int, limit: float) -> MonthlyRate:
@@ -167,8 +189,8 @@ class ClusterJudge:
         if is_clear_breach:
             return rate
         # The interval of a small sample can be too narrow if the trials have left out most stalls.
-        if self.trials.may_hide_elections(size):
-            larger = _SIZE_WITH_EARLY_ELECTIONS if self.trials.has_early_elections else EXACT
+        if self._trials.may_hide_elections(size):
+            larger = _SIZE_WITH_EARLY_ELECTIONS if self._trials.has_early_elections else EXACT
             rate = self._estimate(max(size, larger))
         return rate if rate.high <= limit else self._estimate(EXACT)
 
@@ -183,7 +205,7 @@ class ClusterJudge:
         return self._runs[limit, share]
 
     def _expectation(self, size: int) -> Expectation:
-        expectation = self.trials.expectation(size)
+        expectation = self._trials.expectation(size)
         if self._self_ending is None:
             return expectation
         # The cause is back after a crash, so it does delay the failovers.

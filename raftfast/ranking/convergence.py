@@ -39,9 +39,8 @@ OUTCOMES: tuple[Outcome, ...] = get_args(Outcome)
 """From best to worst. A trial *converges* if its window has neither an outage nor a new leader. It
 has *no working leader* if it is unavailable for nine tenths of the window. Otherwise it *flaps*."""
 CONVERGES, FLAPS, NO_LEADER = OUTCOMES
-_LEADERLESS_FRACTION = (
-    0.9  # A cluster that only flaps can be unavailable for more than half the time.
-)
+_LEADERLESS_FRACTION = 0.9
+"""A cluster that only flaps can be unavailable for more than half the time."""
 
 
 class Window(NamedTuple):

@@ -468,8 +468,11 @@ class SideTable:
         column = self.columns[metric]
         order = sorted(range(len(self.names)), key=column.costs.__getitem__)
         worse = [side for side in order if not column.marks[side] and column.costs[side] < math.inf]
-        best, other = (column.values[side] for side in (order[0], (worse or order)[0]))
-        if not (worse and other) or best is None:
+        if not worse:
+            return ""
+        best = column.values[order[0]]
+        other = column.values[worse[0]]
+        if best is None or not other:
             return ""
         return f" The lead over {self.names[worse[0]]} is {percent(abs(1 - best / other))}."
 

@@ -22,7 +22,6 @@ from raftfast.errors import NoLeaderError, UnmeasurableError
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.loading.consistency import has_timely_heartbeats
 from raftfast.scenarios.scenario import Scenario
-from raftfast.statistics.metric import FAILOVERS
 from . import precision as precisions
 from .collapse import find_collapse
 from .confirming_run import confirming_run
@@ -210,12 +209,9 @@ class ClusterJudge:
             return expectation
         # The cause is back after a crash, so it does delay the failovers.
         timed = self._failover_trials.expectation(size)
-        times = {name: ms for name, ms in vars(timed).items() if name.startswith(FAILOVERS)}
         added_per_month = self._estimate(size).value - expectation.needless_per_month
         outage_ms = expectation.outage_ms_per_month + added_per_month * timed.failover_ms
-        return replace(
-            expectation, **times, leaderless=timed.leaderless, outage_ms_per_month=outage_ms
-        )
+        return replace(expectation._with_failovers(timed), outage_ms_per_month=outage_ms)
 
     @cached_property
     def _failover_trials(self) -> LongTrials:

@@ -72,8 +72,8 @@ def with_accepted_values(
     if fitted.problem or not (has_setting and follows_range(scenario)):
         return fitted
     setting = TimeoutSetting(scenario)
-    scaled = scenario.replace(**{SCALE: fitted.saved_scale})
-    values = setting.accepted_from(scaled.timeouts.scaled_ms[0])
+    at_factor = scenario.replace(**{SCALE: fitted.saved_scale})
+    values = setting.accepted_from(at_factor.timeouts.scaled_ms[0])
     tried: list[Fitted] = []
     wanted = float(values[0])
     for _ in range(_ATTEMPTS):
@@ -83,7 +83,7 @@ def with_accepted_values(
             accepted = scenario.replace(**{SCALE: 1, **settings})
         except InputError:  # Another setting limits this one.
             break
-        is_measured = is_same_cluster(accepted, scaled)
+        is_measured = is_same_cluster(accepted, at_factor)
         figures = fitted.shown if is_measured else _measure(accepted, limit, crashes, size)
         tried.append(fitted._replace(settings=settings, saved_expectation=figures))
         if figures.needless_per_month <= limit or value == values[-1]:

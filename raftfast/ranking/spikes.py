@@ -15,7 +15,9 @@ from raftfast.scenarios.scenario import Scenario
 from .bracket import Bracket
 from .fit import SCALE, Fitted, highest_scale
 
-SHARE = 1 / 4  # Each confirming run gets this fraction of a command's budget.
+SHARE = 1 / 4
+"""The fraction of a command's budget for each confirming run. It is the same for any number of
+strategies, so that a strategy's timeouts do not depend on its rivals."""
 _STEP = 1.4
 _RESOLUTION = 1.1
 

@@ -12,8 +12,7 @@ from bisect import bisect_left
 from msgspec import structs
 
 from raftfast.errors import InputError
-from raftfast.runs.long_run.evidence import Effort
-from raftfast.runs.long_run.expectation import Expectation
+from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.hazards import SPIKES, missed_causes
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.scenarios.keys.scaling import scaled
@@ -83,9 +82,14 @@ def with_accepted_values(
             accepted = scenario.replace(**{SCALE: 1, **settings})
         except InputError:  # Another setting limits this one.
             break
-        is_measured = is_same_cluster(accepted, at_factor)
-        figures = fitted.shown if is_measured else _measure(accepted, limit, crashes, size)
-        tried.append(fitted._replace(settings=settings, saved_expectation=figures))
+        if is_same_cluster(accepted, at_factor):
+            figures, open_run = fitted.shown, fitted.open_run
+        else:
+            evidence = _measure(accepted, limit, crashes, size)
+            figures, open_run = evidence.figures, evidence.open_run
+        tried.append(
+            fitted._replace(settings=settings, saved_expectation=figures, open_run=open_run)
+        )
         if figures.needless_per_month <= limit or value == values[-1]:
             break
         growth = (figures.needless_per_month / limit) ** (1 / SLOPE)
@@ -135,6 +139,6 @@ def _scaled_tables(scenario: Scenario) -> tuple[Timeouts, Protocol]:
     return structs.replace(timeouts, scale=None, election_ms=range_ms), protocol
 
 
-def _measure(cluster: Scenario, limit: float, crashes: float, size: int) -> Expectation:
+def _measure(cluster: Scenario, limit: float, crashes: float, size: int) -> Evidence:
     effort = Effort.CONFIRMED if SPIKES in missed_causes(cluster) else Effort.PRECISE
-    return ClusterJudge(cluster, crashes).measure(effort, limit, size=size, share=SHARE).figures
+    return ClusterJudge(cluster, crashes).measure(effort, limit, size=size, share=SHARE)

@@ -63,3 +63,13 @@ def test_loss_adds_the_rate_of_a_seeded_sample_of_the_groups(monkeypatch):
     assert first.prices == second.prices
     text = " ".join(str(first).split())
     assert "needless elections" in text and "a sample of 2 of the 5 groups" in text
+
+
+@pytest.mark.parametrize("only_averages", [False, True])
+def test_many_points_without_a_pair_get_the_error_of_a_few(only_averages):
+    vary = {"nodes": [3, 5], "election.low": list(range(150, 260)), "latency": [1, 2, 3, 4]}
+    with (
+        raftfast.sweep("paper", vary=vary, trials=2, jobs=1) as result,
+        pytest.raises(raftfast.InputError, match=r"must differ in cluster\.nodes only"),
+    ):
+        compare_points(result, "nodes", where=["nodes=5"], only_averages=only_averages)

@@ -25,7 +25,7 @@ from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES
 from raftfast.statistics.differences import UNKNOWN, quotient
 from raftfast.statistics.ranks import chance_of_ranks
 from .outliers import without_outliers
-from .run_times import FASTER, SLOWER, UNDECIDED
+from .run_times import FASTER, SAME, SLOWER, UNDECIDED
 from .runs import (
     MEAN,
     are_runs,
@@ -99,7 +99,9 @@ def compare_runs(
         rows = []
         if failure_rate(old) or failure_rate(new):
             rows.append(_failure_row(old, new))
-        rows += (_time_row(old, new, metric, tolerance) for metric in chosen)
+        rows += (
+            _time_row(old, new, metric, tolerance, is_default=band is None) for metric in chosen
+        )
         size = min(len(old.runs), len(new.runs))
         pairs.append(
             PairwiseResult(name=name, group={}, trials=size, paired=False, rows=tuple(rows))
@@ -116,11 +118,15 @@ def compare_runs(
     )
 
 
-def _time_row(old: Elections, new: Elections, metric: str, tolerance: float) -> Comparison:
+def _time_row(
+    old: Elections, new: Elections, metric: str, tolerance: float, *, is_default: bool
+) -> Comparison:
     before = np.array(values_ms(old, metric))
     after = np.array(values_ms(new, metric))
     p = min(1.0, 2 * chance_of_ranks(before, after), 2 * chance_of_ranks(after, before))
     phrase, slowdown = benchmark_change(old, new, metric, tolerance)
+    if phrase == SAME and is_default and benchmark_change(old, new, metric).verdict != SAME:
+        phrase = UNDECIDED  # Only the wide tolerance for a single value covers this change.
     verdict = _VERDICTS.get(phrase, phrase)
     return _row(metric, finite(slowdown.old.best), finite(slowdown.new.best), p, verdict, phrase)
 

@@ -199,7 +199,9 @@ def _drawn_runs(label: str, compared: Compared, other: Measured) -> DrawnRuns:
     metric = compared.asked[0]
     old, new = compared.sides[0].measured, other.times
     change = benchmark_change(old, new, metric, compared.band)
-    verdict = MORE_FAILURES if fails_more_often(new, old) else change.verdict
+    verdict = next(row.words for row in other.rows if row.metric == metric)
+    if fails_more_often(new, old):
+        verdict = MORE_FAILURES
     sides_ms = [values_ms(old, metric), values_ms(new, metric)]
     is_bad = verdict in (MORE_FAILURES, SLOWER)
     return DrawnRuns(

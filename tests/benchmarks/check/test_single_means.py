@@ -50,6 +50,16 @@ def test_files_and_folders_get_the_same_verdict(old_ns, new_ns, status, old_form
     assert statuses() == {status}
     verdicts = [row["verdict"] for row in compare("old", "new").rows()]
     assert ("higher" in verdicts) == (status == BREACHED)
+    if "folder" in (old_form, new_form):
+        assert verdicts == [{OK: "same", UNDECIDED: "undecided", BREACHED: "higher"}[status]]
+
+
+@pytest.mark.parametrize(("band", "verdict"), [(None, "undecided"), (0.5, "same")])
+@pytest.mark.parametrize("new_ns", [800, 1300])
+def test_only_a_chosen_tolerance_makes_distant_single_means_the_same(new_ns, band, verdict):
+    write("old", [1000], "folder")
+    write("new", [new_ns], "folder")
+    assert [row["verdict"] for row in compare("old", "new", band=band).rows()] == [verdict]
 
 
 def named_values(values, unit, **fields):

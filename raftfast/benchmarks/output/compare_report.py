@@ -182,15 +182,16 @@ class FoldersReport(ToolsReport):
                     yield name, row
 
     def _method_notes(self) -> Iterator[str]:
-        compared = next(iter(self.reports.values())).compared
-        yield (
-            f"Each run is represented by its {joined(self._statistics(), 'or')}. The tolerance is "
-            f"{100 * compared.band:g} %."
-        )
+        parts = [report.compared for report in self.reports.values()]
+        usual, *wider = (f"{100 * band:g} %" for band in sorted({part.band for part in parts}))
+        if wider:
+            usual += f", or {joined(wider, 'or')} for a benchmark with a single value on each side"
+        statistics = joined(self._statistics(), "or")
+        yield f"Each run is represented by its {statistics}. The tolerance is {usual}."
         yield run_count_note(
             side for name in self.reports for side in self._measured(name).values()
         )
-        if compared.asked == (MINIMUM,):
+        if parts[0].asked == (MINIMUM,):
             for path in self._paths():
                 yield from hidden_medians(self._pairs(path))
 

@@ -62,6 +62,13 @@ def test_only_a_chosen_tolerance_makes_distant_single_means_the_same(new_ns, ban
     assert [row["verdict"] for row in compare("old", "new", band=band).rows()] == [verdict]
 
 
+def test_a_comparison_of_folders_names_every_tolerance():
+    for side in ("old", "new"):
+        write_run(f"{side}/1.txt", go_means([1000]) + go_means([1000, 1010]).replace("A-8", "B-8"))
+    text = " ".join(str(compare("old", "new")).split())
+    assert "The tolerance is 15 %, or 50 % for a benchmark with a single value" in text
+
+
 def named_values(values, unit, **fields):
     names = ["three nodes", "five nodes", "large log"]
     records = [{"name": x, "unit": unit, "value": y} for x, y in zip(names, values, strict=True)]

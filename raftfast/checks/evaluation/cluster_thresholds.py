@@ -66,16 +66,15 @@ def _defaults(entry: ChecklistEntry, earlier: tuple[str, ...] = ()) -> list[Thre
 
 
 def cluster_results(
-    name: str,
-    scenario: Scenario,
-    thresholds: list[Threshold],
-    cluster: OwnCluster,
-    reference: Reference,
+    entry: ChecklistEntry, reference: Reference, cluster: OwnCluster
 ) -> Iterator[CheckResult]:
     """Yield a result for each threshold. A gate needs proof to fail, so most are settled later."""
     stored = reference.record and reference.record.running
-    for threshold in thresholds:
-        result = CheckResult(name, threshold.metric, threshold, trials=EXACT, counted="crashes")
+    scenario = reference.earlier or entry.scenario
+    for threshold in cluster_thresholds(entry, reference):
+        result = CheckResult(
+            entry.name, threshold.metric, threshold, trials=EXACT, counted="crashes"
+        )
         now = cluster.record.figures.get(threshold.metric)
         before = stored.figures.get(threshold.metric) if stored else None
         if threshold.is_relative and reference.record is None:

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
+from raftfast.checks import runner
 from raftfast.cli import main
 
 pytestmark = [
@@ -213,3 +214,14 @@ def test_another_seed_passes_unless_a_rule_slows_the_failovers(network, seed):
     assert check(**keys).exit_code == check(strategy="x=1 * uniform_ms", **keys).exit_code == 0
     slower = check(strategy="x=uniform_ms * (1.17 if term > 10 else 1)", **keys)
     assert statuses(slower)["failover_ms"] == "breached"
+
+
+@pytest.mark.slow
+def test_no_running_cluster_is_measured_while_the_trials_are_counted(monkeypatch):
+    """Its time would be taken for that of the trials, and inflate the time left."""
+    steps = []
+    monkeypatch.setattr(runner, "measure_own_cluster", lambda *_, **__: steps.append("cluster"))
+    scenarios = (f'[[scenario]]\nname = "{name}"\n{PLAIN}' for name in "ab")
+    Path("raftfast.toml").write_text("".join(scenarios))
+    raftfast.check("raftfast.toml", save="b.json", progress=lambda *_: steps.append("trials"))
+    assert steps[:2] == ["cluster", "cluster"] and set(steps[2:]) == {"trials"}

@@ -1,5 +1,7 @@
 """The headline of running clusters names only tested differences, with their sizes."""
 
+from dataclasses import replace
+
 import pytest
 
 import raftfast
@@ -73,3 +75,26 @@ def test_a_single_needless_election_does_not_leave_the_other_side_as_the_winner(
     calmer, other = sorted(side.expectation.needless_per_month for side in compared.prices)
     assert calmer < 1 < other
     assert "is stable" not in " ".join(str(compared).split())
+
+
+def report_with(*prices, **fields):
+    """Return the report on the trials of a, b and c, to which these running clusters are added."""
+    compared = raftfast.compare("paper", vary={"nodes": [3, 5, 7]}, names=list("abc"), trials=20)
+    return replace(compared, prices=prices, stalls=(0, 0), **fields)
+
+
+@pytest.mark.parametrize(("rate", "is_above"), [(0.99, False), (1.02, True)])
+def test_a_rate_that_chance_may_have_raised_above_the_limit_says_so(rate, is_above):
+    prices = price("a", 100, 0.98), price("b", 100, 0.98), price("c", 100, rate)
+    text = " ".join(str(report_with(*prices, _trials_lead=True)).split())
+    assert "needless elections a month on every side" in text
+    assert ("which is not clearly above the limit of 1 a month." in text) == is_above
+
+
+@pytest.mark.parametrize("is_measured", [False, True])
+def test_only_a_measured_side_is_called_stable(is_measured):
+    prices = [price("a", 100, 30), price("b", 100, 20)]
+    if is_measured:
+        prices.append(price("c", 100, 0.5))
+    text = " ".join(str(report_with(*prices, _trials_lead=True)).split())
+    assert ("Only c is stable." in text) == is_measured

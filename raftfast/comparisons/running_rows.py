@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import math
-from statistics import NormalDist
 from typing import TYPE_CHECKING
 
 from raftfast.runs.long_run.limit import RARE_RATE
-from raftfast.statistics.differences import ALPHA, UNKNOWN, Difference, quotient
+from raftfast.statistics.differences import ALPHA, UNKNOWN, Difference, critical_z, quotient
 from raftfast.statistics.estimate import is_clearly_below
 from raftfast.statistics.intervals import Z
 from raftfast.statistics.metric import FAILOVERS
@@ -28,9 +27,7 @@ _WORDED_LIKE = {
 """The figures of a running cluster, each with a metric of the trials that has the same words."""
 
 
-def is_lower(
-    first: Expectation, other: Expectation, figure: str, band: float, sides: int = 2
-) -> bool:
+def is_lower(first: Expectation, other: Expectation, figure: str, band: float, sides: int) -> bool:
     """Return whether a test shows a difference beyond the `band`.
 
     Its level is corrected for all figures of all pairs of the `sides` (Bonferroni).
@@ -38,15 +35,19 @@ def is_lower(
     if figure == RATE and other.needless_per_month < RARE_RATE:
         return False
     tests = len(_WORDED_LIKE) * max(math.comb(sides, 2), 1)
-    widening = NormalDist().inv_cdf(1 - ALPHA / 2 / tests) / Z
+    widening = critical_z(ALPHA / tests) / Z
     return is_clearly_below(first._estimate(figure), other._estimate(figure), band, widening)
 
 
-def running_rows(reference: Expectation, side: Expectation, band: float) -> list[Comparison]:
-    return [_row(figure, reference, side, band) for figure in _WORDED_LIKE]
+def running_rows(
+    reference: Expectation, side: Expectation, band: float, sides: int
+) -> list[Comparison]:
+    return [_row(figure, reference, side, band, sides) for figure in _WORDED_LIKE]
 
 
-def _row(figure: str, reference: Expectation, side: Expectation, band: float) -> Comparison:
+def _row(
+    figure: str, reference: Expectation, side: Expectation, band: float, sides: int
+) -> Comparison:
     old, new = getattr(reference, figure), getattr(side, figure)
     old_low, old_high = reference.interval(figure)
     new_low, new_high = side.interval(figure)
@@ -58,7 +59,7 @@ def _row(figure: str, reference: Expectation, side: Expectation, band: float) ->
     interval = change - below, change + above
     ratio = quotient(new, old)
 
-    verdict = words = _verdict(reference, side, figure, band)
+    verdict = words = _verdict(reference, side, figure, band, sides)
     if verdict in ("lower", "higher"):
         difference = Difference(
             reference=old, value=new, difference=change, ci95=interval, p=p, ratio=ratio
@@ -80,9 +81,11 @@ def _row(figure: str, reference: Expectation, side: Expectation, band: float) ->
     )
 
 
-def _verdict(reference: Expectation, side: Expectation, figure: str, band: float) -> str:
-    if is_lower(side, reference, figure, band):
+def _verdict(
+    reference: Expectation, side: Expectation, figure: str, band: float, sides: int
+) -> str:
+    if is_lower(side, reference, figure, band, sides):
         return "lower"
-    if is_lower(reference, side, figure, band):
+    if is_lower(reference, side, figure, band, sides):
         return "higher"
     return "same" if side._estimate(figure) == reference._estimate(figure) else "undecided"

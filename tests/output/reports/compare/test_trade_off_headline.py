@@ -98,3 +98,10 @@ def test_only_a_measured_side_is_called_stable(is_measured):
         prices.append(price("c", 100, 0.5))
     text = " ".join(str(report_with(*prices, _trials_lead=True)).split())
     assert ("Only c is stable." in text) == is_measured
+
+
+@pytest.mark.parametrize(("mean_ms", "verdict"), [(935, "undecided"), (920, "lower")])
+def test_the_rows_of_three_sides_have_the_verdict_of_the_headline(mean_ms, verdict):
+    compared = report_with(price("a", 1000, 3), price("b", mean_ms, 3), price("c", 1000, 3))
+    assert compared.rows()[0]["verdict"] == verdict
+    assert (NO_DIFFERENCE in " ".join(str(compared).split())) == (verdict == "undecided")

@@ -86,6 +86,7 @@ def with_prices(
         prices=to_prices(clusters, unbeatable),
         stalls=faults.stalls,
         crashes_per_month=crashes_per_month,
+        _priced_scenarios=scenarios,
         _trials_lead=not faults.leads,
         _open_runs={name: run for name in clusters if (run := clusters[name].evidence.open_run)},
         _not_measured=reasons,

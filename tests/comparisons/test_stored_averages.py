@@ -73,3 +73,11 @@ def test_many_points_without_a_pair_get_the_error_of_a_few(only_averages):
         pytest.raises(raftfast.InputError, match=r"must differ in cluster\.nodes only"),
     ):
         compare_points(result, "nodes", where=["nodes=5"], only_averages=only_averages)
+
+
+@pytest.mark.parametrize("crashes", [None, 2])
+def test_an_excessive_rate_names_its_cause_as_for_scenarios(crashes):
+    vary = {"loss": [0, 0.05]}
+    with raftfast.sweep("paper", vary=vary, trials=50, crashes_per_month=crashes, jobs=1) as result:
+        compared = raftfast.compare(result, by="loss")
+    assert "with loss=0.05 come mostly from message loss" in " ".join(str(compared).split())

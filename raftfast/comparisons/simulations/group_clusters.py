@@ -72,7 +72,7 @@ def with_group_clusters(
         for value in groups[0]
     }
     compared = with_prices(compared, by_group[0], faults, averaged)
-    return replace(compared, _priced_groups=len(complete) or 1)
+    return replace(compared, _priced_groups=len(complete) or 1, _priced_scenarios={})
 
 
 def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None:

@@ -69,6 +69,13 @@ def test_a_comparison_of_folders_names_every_tolerance():
     assert "The tolerance is 15 %, or 50 % for a benchmark with a single value" in text
 
 
+def test_a_single_further_round_is_named_in_the_singular():
+    for side, time_ns in (("old", 100), ("new", 130)):
+        several = go_means(range(time_ns, time_ns + 3)).replace("A-8", "B-8")
+        Path(side).write_text(go_means([time_ns]) + several)
+    assert "(about 1 more round, in the baseline too," in str(check(measured="new", against="old"))
+
+
 def named_values(values, unit, **fields):
     names = ["three nodes", "five nodes", "large log"]
     records = [{"name": x, "unit": unit, "value": y} for x, y in zip(names, values, strict=True)]

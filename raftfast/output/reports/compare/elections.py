@@ -429,8 +429,8 @@ class FilesReport(Report):
 
     def _how_to_settle(self, undecided: Comparison) -> list[str]:
         if undecided.more_trials is not None:
-            more = round_up_trials(undecided.more_trials)
-            return [f"About {more:,} more {self.noun}s {self.each} would settle it."]
+            more = counted(round_up_trials(undecided.more_trials), f"more {self.noun}")
+            return [f"About {more} {self.each} would settle it."]
         if None not in undecided.ci95:
             return []  # The interval in the summary shows what is still possible.
         what = "means" if self.are_means else "medians"

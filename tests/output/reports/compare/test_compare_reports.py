@@ -64,6 +64,7 @@ def test_an_undecided_result_says_what_would_decide_it():
     assert_says(files(median), "between b and a is undecided", ["would"])
     assert_says(files(median, mean), "On average, b is 20 % slower", ["slowdown"])
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
+    assert_says(files(replace(median, more_trials=1)), "About 1 more election in")
     assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import chain
+from functools import reduce
 from typing import Any
 
 from raftfast.scenarios.schema import FORMULA, STRATEGY
@@ -72,21 +72,24 @@ def references(groups: Mapping[str, Variants], reference: str) -> dict[str, str]
 
 def joined_conditions(by_condition: Mapping[str, Compared]) -> Compared:
     """Return one result with the sides, the pairs and the prices of all conditions."""
-    parts = list(by_condition.values())
-    first = parts[0]
-    priced = next((part for part in parts if part.stalls), first)
+    return replace(reduce(_joined, by_condition.values()), _by_condition=by_condition)
+
+
+def _joined(first: Compared, second: Compared) -> Compared:
+    priced = first if first.stalls else second
+    running_leads = first._running_leads or second._running_leads
+    labels = dict(first.labels or {})
+    labels.update(second.labels or {})
     return replace(
         first,
-        sides=tuple(chain(*(part.sides for part in parts))),
-        pairs=tuple(chain(*(part.pairs for part in parts))),
-        tests=sum(part.tests for part in parts),
-        look=max(part.look for part in parts),
-        prices=tuple(chain(*(part.prices for part in parts))),
-        _trials_lead=not any(part._running_leads for part in parts),
+        sides=first.sides + second.sides,
+        pairs=first.pairs + second.pairs,
+        tests=first.tests + second.tests,
+        look=max(first.look, second.look),
+        prices=first.prices + second.prices,
         stalls=priced.stalls,
         crashes_per_month=priced.crashes_per_month,
-        labels=dict(chain(*((part.labels or {}).items() for part in parts))),
-        _not_measured=dict(chain(*(part._not_measured.items() for part in parts))),
-        _open_runs=dict(chain(*(part._open_runs.items() for part in parts))),
-        _by_condition=by_condition,
+        labels=labels,
+        _trials_lead=not running_leads,
+        _not_measured={**first._not_measured, **second._not_measured},
     )

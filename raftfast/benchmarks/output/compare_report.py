@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 from raftfast._util.wording import joined
 from raftfast.benchmarks.names import few_names, short_names
@@ -11,6 +12,7 @@ from raftfast.benchmarks.origins import origin_notes
 from raftfast.benchmarks.outliers import outlier_clauses
 from raftfast.benchmarks.run_times import SLOWER
 from raftfast.benchmarks.runs import (
+    MEAN,
     are_runs,
     benchmark_change,
     best_ms,
@@ -25,7 +27,7 @@ from raftfast.comparisons.elections import CENSORED, MINIMUM, Elections
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.result import Compared
 from raftfast.output.plots.quantity import Quantity
-from raftfast.output.reports.compare.elections import FilesReport, Measured, Terms
+from raftfast.output.reports.compare.elections import Centre, FilesReport, Measured, Terms
 from raftfast.output.reports.compare.series import MORE_FAILURES, SeriesReport, row_verdict
 from raftfast.output.reports.document import Document, Figure, Item, Medium, Report, Strong
 from raftfast.readers.method import MEMORY_UNIT
@@ -48,6 +50,8 @@ def report_on_benchmarks(compared: Compared) -> Report:
 
 def _report_on_one(compared: Compared) -> FilesReport:
     sides = [side.measured for side in compared.sides]
+    if any(side.are_means for side in sides):
+        return MeansReport(compared)
     return RoundsReport(compared) if is_benchmark(sides) else FilesReport(compared)
 
 
@@ -82,6 +86,26 @@ class RoundsReport(FilesReport):
 
     def _mean_name(self, row: Comparison, other: Measured) -> str:
         return "The mean" if is_benchmark([self.first.times, other.times]) else row.metric
+
+
+class MeansReport(RoundsReport):
+    """The report on a benchmark whose times are means of several iterations on some side."""
+
+    centre = Centre("mean", "means", "On average")
+    _has_chart = False
+
+    def json(self) -> dict[str, Any]:
+        return super().json() | {"are_means": True}
+
+    def _is_sound(self, row: Comparison, other: Measured) -> bool:
+        return True  # No median can take the place of the mean.
+
+    def _plotted_metrics(self, fewest: int) -> list[str]:
+        return [MEAN]
+
+    def _mean_notes(self, other: Measured) -> list[str]:
+        note = "The summary compares means, because a file lacks the individual times."
+        return [note, *super()._mean_notes(other)]
 
 
 class ToolsReport(SeriesReport):

@@ -87,6 +87,14 @@ class Terms(NamedTuple):
 ELECTION_TERMS = Terms()
 
 
+class Centre(NamedTuple):
+    """The statistic that decides the verdict, with its plural and the start of its sentence."""
+
+    statistic: str
+    plural: str
+    opening: str
+
+
 @dataclass(frozen=True)
 class Measured:
     """The elections in one file. `rows` compares them with the elections in the first file."""
@@ -135,10 +143,10 @@ class FilesReport(Report):
     each = "in each file"
     terms = ELECTION_TERMS
     plotted: Quantity | None = None
+    centre = Centre("p50", "medians", "At the median")
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
-        self.are_means = any(side.measured.are_means for side in compared.sides)
         self.are_stalls: bool = compared.sides[0].measured.are_stalls
         method = compared.sides[0].measured.method
         self.noun = row_noun(method) if self.are_stalls else "election"
@@ -158,7 +166,7 @@ class FilesReport(Report):
             else:
                 corner = "" if self.are_stalls else CodeText("election_ms")
             header = [corner, *names, "change", "95 % interval"]
-            has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
+            has_chart = self._has_chart
             rows = [_table_row(row, self.terms) for row in self._shown(other)]
             longest = [
                 side.sample.ascending[-1] / self.terms.unit_ms for side in (self.first, other)
@@ -169,7 +177,7 @@ class FilesReport(Report):
                     [CodeText("max"), *numbers(longest, _decimal_places(*longest), 12), "", ""]
                 )
             sections += [
-                [Strong(self._finding(other)), *self._advice(other)],
+                [Strong(self._finding(other)), *self._advice(other), *self._mean_notes(other)],
                 [Topic(f"Changes in {names[1]}"), Table(header, rows)],
                 [_histograms((self.first, other), names, self.terms)] if has_chart else [],
             ]
@@ -179,30 +187,36 @@ class FilesReport(Report):
     def _gate(self) -> list[Item]:
         return []
 
+    @property
+    def _has_chart(self) -> bool:
+        return not self.are_stalls and bool(self.first.sample.seen)
+
     def _shown(self, other: Measured) -> list[Comparison]:
         fewest = min(self.first.size, other.size)
         named = self.compared.asked[len(DEFAULT_REQUEST) :]
-        estimable = [row for row in other.rows if can_estimate(row.metric, fewest)]
-        if (self.first.without_leader or other.without_leader) and not self.are_means:
-            # If only the other side has failures, its mean is too low, so a slowdown is still real.
-            median = other.row("p50")
-            is_informative = (
-                not self.first.without_leader and median and median.verdict == "undecided"
-            )
-            estimable = [
-                row
-                for row in estimable
-                if Metric.of(row.metric).statistic != "mean"
-                or (is_informative and row.verdict == "higher")
-            ]
-        return [row for row in other.rows if row.metric in named or row in estimable]
+        return [
+            row
+            for row in other.rows
+            if row.metric in named
+            or (can_estimate(row.metric, fewest) and self._is_sound(row, other))
+        ]
+
+    def _is_sound(self, row: Comparison, other: Measured) -> bool:
+        """Return False for a mean that failed elections distort."""
+        has_failures = self.first.without_leader or other.without_leader
+        if Metric.of(row.metric).statistic != "mean" or not has_failures:
+            return True
+        # If only the other side has failures, its mean is too low, so a slowdown is still real.
+        median = other.row("p50")
+        is_median_open = median is not None and median.verdict == "undecided"
+        return is_median_open and not self.first.without_leader and row.verdict == "higher"
 
     def json(self) -> dict[str, Any]:
         others = [other.to_dict() for other in self.others]
         return {
             "reference": self.first.to_dict(),
             "others": others,
-            "are_means": self.are_means,
+            "are_means": False,
             "looks": self.compared.looks,
         }
 
@@ -224,10 +238,7 @@ class FilesReport(Report):
         from raftfast.output.plots.elections import draw_measured_in_rows
 
         sizes = sorted(side.size for side in sides.values())
-        metrics = ["election_ms.mean"]
-        if not self.are_means:
-            quantiles = ("election_ms.p99", "election_ms.p90", "election_ms.p50")
-            metrics.append(next(metric for metric in quantiles if can_estimate(metric, sizes[0])))
+        metrics = self._plotted_metrics(sizes[0])
         means = {name: side.estimate(metrics[0]).value for name, side in sides.items()}
         known_means = {name: mean for name, mean in means.items() if mean is not None}
         title = f"Every side has {self.terms.rows} {self.terms.without}."
@@ -238,6 +249,10 @@ class FilesReport(Report):
         each = " to ".join(dict.fromkeys(f"{size:,}" for size in (sizes[0], sizes[-1])))
         facts = f"{each} {self.noun}s each"
         return draw_measured_in_rows(sides, metrics, title, facts, self.plotted)
+
+    def _plotted_metrics(self, fewest: int) -> list[str]:
+        quantiles = ("election_ms.p99", "election_ms.p90", "election_ms.p50")
+        return ["election_ms.mean", next(one for one in quantiles if can_estimate(one, fewest))]
 
     def _headings(self, medium: Medium) -> list[str]:
         """Return a heading for each side, without folders if the files' names differ."""
@@ -289,11 +304,10 @@ class FilesReport(Report):
         return "; ".join(sizes)
 
     def main_row(self, other: Measured) -> Comparison | None:
-        """Return the comparison that decides the verdict. It compares medians, or means if the
-        times are themselves averages."""
+        """Return the comparison that decides the verdict."""
         if self.are_stalls:
             return other.row("leader_changed")
-        return other.row("failover_ms.p50") or other.row("mean" if self.are_means else "p50")
+        return other.row("failover_ms.p50") or other.row(self.centre.statistic)
 
     def _finding(self, other: Measured) -> str:
         """Return the findings, worst first. A side that has a defect is never called faster."""
@@ -358,8 +372,7 @@ class FilesReport(Report):
         else:
             change = _speed_change(median.ratio)
             sentence = f"{other.path} is {change} than {first}{_interval_text(median)}."
-        sentence = f"{'On average' if self.are_means else 'At the median'}, {sentence}"
-        return sentence + self._tail_sentence(other, median)
+        return f"{self.centre.opening}, {sentence}{self._tail_sentence(other, median)}"
 
     def _tail_sentence(self, other: Measured, median: Comparison) -> str:
         """Return a sentence on the highest percentile that adds to the median's verdict, or ""."""
@@ -393,7 +406,7 @@ class FilesReport(Report):
         )
 
     def _advice(self, other: Measured) -> list[str]:
-        """Return notes on whether more elections are needed, and on how to read the table."""
+        """Return notes on whether more elections are needed, or on a mean that differs."""
         median = self.main_row(other)
         has_setback = any(row.verdict == "higher" for row in other.setbacks)
         has_finding = self.late_row(other) or has_setback
@@ -413,12 +426,11 @@ class FilesReport(Report):
                 # Mention the mean, because `raftfast check` tests it as well as the median.
                 change = f"{_speed_change(mean.ratio)}{_interval_text(mean)}"
                 texts = [f"On average, {other.path} is {change}."]
-        if self.are_means:
-            texts.append("The summary compares means, because a file lacks the individual times.")
-        for row in self._shown(other):
-            if self._is_censored_mean(row, other):
-                texts.append(f"{self._mean_name(row, other)} is {row.words}.")
         return texts
+
+    def _mean_notes(self, other: Measured) -> list[str]:
+        rows = (row for row in self._shown(other) if self._is_censored_mean(row, other))
+        return [f"{self._mean_name(row, other)} is {row.words}." for row in rows]
 
     def _is_censored_mean(self, row: Comparison, other: Measured) -> bool:
         """Return whether a row is a mean in which a fixed time stands in for each failure."""
@@ -433,8 +445,7 @@ class FilesReport(Report):
             return [f"About {more} {self.each} would settle it."]
         if None not in undecided.ci95:
             return []  # The interval in the summary shows what is still possible.
-        what = "means" if self.are_means else "medians"
-        return [f"There are too few {self.noun}s to compare the {what}."]
+        return [f"There are too few {self.noun}s to compare the {self.centre.plural}."]
 
 
 def _sort_key(row: Comparison) -> tuple[bool, str, float, bool]:

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.benchmarks.output.compare_report import MeansReport
 from raftfast.comparisons.elections import CENSORED, CHANGES, Elections
 from raftfast.comparisons.measurements.best_fit import Fit, FittedScenario
 from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
@@ -30,7 +31,7 @@ OPEN = {"verdict": "undecided"}
 STALLS = Method(stall_ms=(10, 90))
 
 
-def files(*rows, sizes=(400, 500), failed=(0, 0), **how):
+def files(*rows, sizes=(400, 500), failed=(0, 0), report=FilesReport, **how):
     sides = []
     for name, size, count in zip("ab", sizes, failed, strict=True):
         times = Sample.of(np.array([100.0, 200.0] * ((size - count) // 2) + [np.nan] * count))
@@ -38,7 +39,7 @@ def files(*rows, sizes=(400, 500), failed=(0, 0), **how):
             Side(name, size, None, count, 0, times=times, measured=Elections(times, **how))
         )
     pair = PairwiseResult("b", {}, min(sizes), False, rows)
-    return FilesReport(Compared("a", (*sides,), (pair,), 0.01, "holm", 1))
+    return report(Compared("a", (*sides,), (pair,), 0.01, "holm", 1))
 
 
 def test_measured_times_are_faster_or_slower_by_their_ratio():
@@ -65,7 +66,8 @@ def test_an_undecided_result_says_what_would_decide_it():
     assert_says(files(median, mean), "On average, b is 20 % slower", ["slowdown"])
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
     assert_says(files(replace(median, more_trials=1)), "About 1 more election in")
-    assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
+    means = files(median, mean, report=MeansReport, are_means=True)
+    assert_says(means, "b is 20 % slower", ["undecided", "[["])
 
 
 def test_benchmarks_are_counted_by_their_verdicts():

@@ -94,17 +94,14 @@ def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
     """Convert a trend over the result of `merge_reruns` to a trend with a point for each file."""
     spans = _spans(files)
 
-    def remap_points(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
-        return [point._replace(version=spans[point.version].start) for point in points]
-
-    def remap_steps(steps: Sequence[HistoryStep]) -> list[HistoryStep]:
-        return [step._replace(version=spans[step.version].start) for step in steps]
+    def remapped[Item: (HistoryPoint, HistoryStep)](items: Sequence[Item]) -> list[Item]:
+        return [item._replace(version=spans[item.version].start) for item in items]
 
     points = []
     for point in trend.points:
         span = spans[point.version]
         if len(span) == 1:
-            points += remap_points([point])
+            points += remapped([point])
         elif isinstance(trend, BenchmarkTrend):  # Only benchmarks have reruns.
             points += _file_points(trend, {index: files[index] for index in span})
     if isinstance(trend, BenchmarkTrend):
@@ -116,10 +113,10 @@ def expand_to_files(trend: Trend, files: Sequence[Version]) -> Trend:
     return replace(
         trend,
         points=points,
-        levels=remap_points(trend.course),
-        bounds=remap_points(trend.bounds),
-        steps=remap_steps(trend.steps),
-        processor_changes=remap_steps(trend.processor_changes),
+        levels=remapped(trend.course),
+        bounds=remapped(trend.bounds),
+        steps=remapped(trend.steps),
+        processor_changes=remapped(trend.processor_changes),
         outliers=[spans[version].start for version in trend.outliers],
     )
 

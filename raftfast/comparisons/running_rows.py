@@ -16,6 +16,9 @@ from .verdicts import direction
 if TYPE_CHECKING:
     from raftfast.runs.long_run.expectation import Expectation
 
+Figure = tuple[float, float, float]
+"""A value, and the ends of its 95 % interval."""
+
 MEAN, TAIL, P99 = FAILOVERS
 RATE = "needless_per_month"
 _WORDED_LIKE = {
@@ -39,24 +42,28 @@ def is_lower(first: Expectation, other: Expectation, figure: str, band: float, s
     return is_clearly_below(first._estimate(figure), other._estimate(figure), band, widening)
 
 
+def change_interval(before: Figure, now: Figure, weight: float = 1.0) -> tuple[float, float]:
+    """Combine two intervals by the method of variance estimates recovery."""
+    (old, old_low, old_high), (new, new_low, new_high) = before, now
+    below = math.hypot(new - new_low, weight * (old_high - old))
+    above = math.hypot(new_high - new, weight * (old - old_low))
+    return new - old - below, new - old + above
+
+
 def running_rows(
     reference: Expectation, side: Expectation, band: float, sides: int
 ) -> list[Comparison]:
-    return [_row(figure, reference, side, band, sides) for figure in _WORDED_LIKE]
+    return [running_row(figure, reference, side, band, sides) for figure in _WORDED_LIKE]
 
 
-def _row(
+def running_row(
     figure: str, reference: Expectation, side: Expectation, band: float, sides: int
 ) -> Comparison:
     old, new = getattr(reference, figure), getattr(side, figure)
-    old_low, old_high = reference.interval(figure)
-    new_low, new_high = side.interval(figure)
     change = new - old
-    below = math.hypot(new - new_low, old_high - old)
-    above = math.hypot(new_high - new, old - old_low)
-    margin = below if change > 0 else above
+    interval = change_interval((old, *reference.interval(figure)), (new, *side.interval(figure)))
+    margin = change - interval[0] if change > 0 else interval[1] - change
     p = math.erfc(Z * abs(change) / margin / math.sqrt(2)) if margin else float(not change)
-    interval = change - below, change + above
     ratio = quotient(new, old)
 
     verdict = words = _verdict(reference, side, figure, band, sides)

@@ -6,7 +6,6 @@ measurements are compared as independent estimates.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -24,6 +23,7 @@ from raftfast.checks.thresholds import (
     Threshold,
     ThresholdEvidence,
 )
+from raftfast.comparisons.running_rows import Figure, change_interval
 from raftfast.runs.long_run import evidence as evidences
 from raftfast.runs.long_run.causes import find_causes
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
@@ -31,9 +31,6 @@ from raftfast.runs.long_run.precision import EXACT
 from raftfast.runs.long_run.stalls import MONTH_MS, faultless_with_stalls, scenario_stall_rates
 from raftfast.scenarios.scenario import Scenario
 from .own_cluster import OTHER_FAULTS, OwnCluster, guarded_metrics, quiet_search
-
-_Figure = tuple[float, float, float]
-"""A value, and the ends of its 95 % interval."""
 
 _UNDECIDED = "the running cluster has its own sample, so more trials would not settle it"
 
@@ -103,7 +100,7 @@ def _without_figure(result: CheckResult, flaw: evidences.Flaw | None) -> CheckRe
 
 
 def _value(
-    result: CheckResult, threshold: Threshold, now: _Figure, measured: evidences.Evidence
+    result: CheckResult, threshold: Threshold, now: Figure, measured: evidences.Evidence
 ) -> CheckResult:
     value, low, high = now
     evidence = ThresholdEvidence(value, (low, high), threshold.low, threshold.high)
@@ -119,8 +116,8 @@ def _value(
 def _change(
     result: CheckResult,
     threshold: Threshold,
-    before: _Figure,
-    now: _Figure,
+    before: Figure,
+    now: Figure,
     measured: evidences.Evidence,
 ) -> CheckResult:
     reference, value = before[0], now[0]
@@ -132,8 +129,8 @@ def _change(
 
     # A bound in per cent is a multiple of the baseline's value, and so shares its uncertainty.
     weight = 1 + max(threshold.high or 0, 0) if threshold.of == "ratio" else 1
-    evidence = ThresholdEvidence(value - reference, _change_ends(before, now, weight), low, high)
-    result = replace(result, ends=_change_ends(before, now), evidence=evidence, words=_UNDECIDED)
+    evidence = ThresholdEvidence(value - reference, change_interval(before, now, weight), low, high)
+    result = replace(result, ends=change_interval(before, now), evidence=evidence, words=_UNDECIDED)
     if threshold.harmless is None:
         return result
     if measured.rate.high <= threshold.harmless:
@@ -141,14 +138,6 @@ def _change(
     beyond_harmless = ThresholdEvidence(value, now[1:], None, threshold.harmless)
     p = max(evidence.p_of_interval(), beyond_harmless.p_of_interval())
     return replace(result, evidence=replace(evidence, p=p))
-
-
-def _change_ends(before: _Figure, now: _Figure, weight: float = 1.0) -> tuple[float, float]:
-    """Combine two intervals by the method of variance estimates recovery."""
-    (old, old_low, old_high), (new, new_low, new_high) = before, now
-    below = math.hypot(new - new_low, weight * (old_high - old))
-    above = math.hypot(new_high - new, weight * (old - old_low))
-    return new - old - below, new - old + above
 
 
 def _quiet_note(measured: evidences.Evidence, limit: float) -> str:

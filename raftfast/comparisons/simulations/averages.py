@@ -22,15 +22,11 @@ from raftfast.statistics.intervals import Z
 from raftfast.sweeps.specs.axes import canonical
 
 
-def averaged_pairs(compared: Compared) -> Sequence[PairwiseResult]:
+def electing_pairs(pairs: Sequence[PairwiseResult]) -> Sequence[PairwiseResult]:
     """Leave out the groups in which no trial elects a leader, unless all groups are like that.
 
     Such a group would add the time limit to both sides, and so hide the effect in the others.
     """
-    return _electing(compared.pairs)
-
-
-def _electing(pairs: Sequence[PairwiseResult]) -> Sequence[PairwiseResult]:
     electing = {canonical(pair.group) for pair in pairs if any(pair.have_leaders)}
     return [pair for pair in pairs if canonical(pair.group) in electing] or pairs
 
@@ -43,7 +39,7 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     group. The intervals assume this worst case.
     """
     by_name: dict[str, list[PairwiseResult]] = {}
-    for pair in _electing(compared._averaged_pairs or compared.pairs):
+    for pair in electing_pairs(compared._averaged_pairs or compared.pairs):
         by_name.setdefault(pair.name, []).append(pair)
     unjudged: list[Unjudged] = []
     for name, pairs in by_name.items():

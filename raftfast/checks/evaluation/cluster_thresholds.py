@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from raftfast._util.wording import time
-from raftfast.checks.baselines.record import SAMPLE_KEYS, Reference
+from raftfast.checks.baselines.record import Reference
 from raftfast.checks.checklist import ChecklistEntry
 from raftfast.checks.result import CheckResult, Reason
 from raftfast.checks.thresholds import (
@@ -50,8 +50,7 @@ def lacks_cluster(entry: ChecklistEntry, reference: Reference) -> bool:
     """Return whether an edit cannot be judged, because the baseline has no running cluster."""
     if reference.record is None or reference.record.running is not None:
         return False
-    has_other_keys = any(change.key not in SAMPLE_KEYS for change in reference.user_changes)
-    return (has_other_keys or reference.has_other_code) and bool(_defaults(entry))
+    return reference.has_edits and bool(_defaults(entry))
 
 
 def _defaults(entry: ChecklistEntry, earlier: tuple[str, ...] = ()) -> list[Threshold]:

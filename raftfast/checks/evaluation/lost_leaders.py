@@ -45,9 +45,7 @@ def _was_known(problem: str, reference: Reference) -> bool:
         return False
     if reference.record.leader_problem is not None:
         return reference.record.leader_problem in (problem, COLLAPSE)
-    has_new_code = any(isinstance(cause, str) for cause in reference.others)
-    has_new_keys = any(change.key not in ("seed", "trials") for change in reference.user_changes)
-    return not (has_new_code or has_new_keys)
+    return not reference.has_edits
 
 
 def _is_allowed(checked: CheckedScenario) -> bool:

@@ -24,10 +24,7 @@ from raftfast.checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, limit
 from raftfast.comparisons.elections import CENSORED
 from raftfast.statistics.metric import Metric
 from .drawn_runs import DrawnRuns
-from .notes import (
-    failure_notes,
-    run_count_note,
-)
+from .notes import failure_notes, run_count_note
 
 _WORST_FIRST = (BREACHED, UNDECIDED, OK, UNCHECKED)
 

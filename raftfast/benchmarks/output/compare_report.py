@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from raftfast._util.error_messages import listed
 from raftfast._util.wording import joined
 from raftfast.benchmarks.names import few_names, short_names
 from raftfast.benchmarks.origins import origin_notes
@@ -17,6 +18,7 @@ from raftfast.benchmarks.runs import (
     benchmark_change,
     best_ms,
     fails_more_often,
+    has_slower_median,
     is_benchmark,
     noise_notes,
     unit_of_times,
@@ -33,7 +35,7 @@ from raftfast.output.reports.document import Document, Figure, Item, Medium, Rep
 from raftfast.readers.method import MEMORY_UNIT
 from raftfast.statistics.metric import Metric
 from .drawn_runs import DrawnRuns
-from .notes import failure_notes, hidden_medians, run_count_note
+from .notes import failure_notes, run_count_note
 from .table import BenchmarkRow, benchmark_table
 
 
@@ -192,12 +194,6 @@ class FoldersReport(ToolsReport):
                 benchmarks.append(_drawn_runs(label, report.compared, other))
         return draw_runs(benchmarks, " ".join(map(self._headline, paths)))
 
-    def _pairs(self, path: str) -> dict[str, list[Elections]]:
-        return {
-            name: [self._measured(name)[side] for side in (report.first.path, path)]
-            for name, report, _ in self._sides(path)
-        }
-
     def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
         for name, report, other in self._sides(path):
             has_times = report.first.sample.seen and other.sample.seen
@@ -217,7 +213,19 @@ class FoldersReport(ToolsReport):
         )
         if parts[0].asked == (MINIMUM,):
             for path in self._paths():
-                yield from hidden_medians(self._pairs(path))
+                yield from self._hidden_medians(path)
+
+    def _hidden_medians(self, path: str) -> Iterator[str]:
+        names = [
+            name
+            for name, report, other in self._sides(path)
+            if has_slower_median(report.first.times, other.times)
+        ]
+        if names:
+            yield (
+                f"The median round is slower in {listed(short_names(names))}, but the fastest "
+                "round is not. To judge medians, add --metrics p50."
+            )
 
 
 def _drawn_runs(label: str, compared: Compared, other: Measured) -> DrawnRuns:

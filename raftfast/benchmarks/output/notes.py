@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 
-from raftfast._util.error_messages import listed
 from raftfast._util.wording import counted
-from raftfast.benchmarks.names import short_names
-from raftfast.benchmarks.runs import has_slower_median
 from raftfast.comparisons.elections import Elections
 
 
@@ -17,15 +14,6 @@ def run_count_note(sides: Iterable[Elections]) -> str:
     if len(sizes) > 1:
         runs = f"{sizes[0]} to {runs}"
     return f"Each side has {runs}. A change counts only if it exceeds the run-to-run variation."
-
-
-def hidden_medians(benchmarks: Mapping[str, Sequence[Elections]]) -> Iterator[str]:
-    names = [name for name, (old, new) in benchmarks.items() if has_slower_median(old, new)]
-    if names:
-        yield (
-            f"The median round is slower in {listed(short_names(names))}, but the fastest round is "
-            "not. To judge medians, add --metrics p50."
-        )
 
 
 def failure_notes(benchmark: str, sides: Mapping[str, Elections]) -> Iterator[str]:

@@ -173,7 +173,8 @@ def compare(
         seed: The random seed for the scenarios. The default is the reference's seed.
         jobs: The number of workers. The default is one for each core, or one worker with `by`.
         band: The largest difference that counts as no difference, as a fraction of the reference's
-            value. For example, 0.01 means 1 %. The default is 0.01, or 0.15 for folders.
+            value. For example, 0.01 means 1 %. The default is 0.01. For folders, it is 0.15, or
+            more if a side has only a single value.
         correction: The method that corrects the p-values for multiple comparisons, over all metrics
             and sides: "holm", "bh" (Benjamini-Hochberg) or "none". For measured times, the metrics
             that can decide the overall verdict, such as the median, are corrected as a separate

@@ -153,3 +153,10 @@ def test_a_condition_without_a_lasting_leader_rejects_its_row_quietly():
     vary = {"election-timeout": [500, 1000], "latency": [10, 220]}
     with raftfast.sweep("etcd", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
         assert [row["reason"] for row in result.recommend().rows()] == [None, "unstable"]
+
+
+@pytest.mark.filterwarnings("error::RuntimeWarning")
+def test_a_sweep_without_any_lasting_leader_rejects_all_rows_quietly():
+    vary = {"election-timeout": [500, 510], "latency": [220]}
+    with raftfast.sweep("etcd", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
+        assert [row["reason"] for row in result.recommend().rows()] == ["unstable"] * 2

@@ -110,7 +110,7 @@ def report_needs(
     """
     decision = recommendation.decision
     first = int(decision.order[0])
-    if not recommendation.has_choice:
+    if is_explained and not recommendation.has_choice:  # Such a report recommends nothing.
         needs = _figure_needs(known, first, _is_affordable(known, [first]))
         return needs or _cells(known, first, np.flatnonzero(known.is_open[first]), Stage.PRECISE)
     if decision.winner is not None:

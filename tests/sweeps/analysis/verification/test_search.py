@@ -102,6 +102,14 @@ def test_each_group_gets_a_stable_recommendation(latencies):
             assert row["failover_tail_ms"] == alone["failover_tail_ms"]
 
 
+@pytest.mark.parametrize("stalls", [None, (0, 0), (0.01, (1, 5))])
+def test_the_only_configuration_of_a_group_must_be_stable(stalls):
+    vary = {"election_ms": [[150, 300], [1000, 2000]], "latency": [1, 140]}
+    with raftfast.sweep("paper", vary=vary, stalls=stalls, trials=200, jobs=1) as result:
+        rows = result.top(per="latency", where="election_ms.low=150")
+        assert [row["point"] for row in rows] == [0, None]
+
+
 def test_each_group_keeps_the_safeguards(tmp_path):
     sweep = "sweep etcd -L election-timeout=500,1000,2000 -L latency=1,5 -n 200 -o s.db"
     run_command(*sweep.split(), cwd=tmp_path)

@@ -137,7 +137,8 @@ def read_grid(result: SweepColumns, question: Question, among: Bools | None = No
     points, strays = arrange_grid(result.spec, question.conditions, is_wanted)
     if points.size and _lacks_long_run(result, points).any(axis=1).all():
         # A report prints the reason that the file has stored.
-        raise NoSettingsError("none was measured" if result.first_stall_problem() else NOT_MEASURED)
+        has_reason = bool(result.table.stalls.first_problem())
+        raise NoSettingsError("none was measured" if has_reason else NOT_MEASURED)
     grid = _usable_grid(result, question, points, strays)
     if not grid.points.size:
         wanted = [key_filter.text for key_filter in question.filters]

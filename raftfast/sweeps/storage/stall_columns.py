@@ -126,6 +126,17 @@ class StallColumns:
         stored = self.stored()
         return [*stored.records, *stored.problems]
 
+    def first_problem(self, measured: Iterable[int] = ()) -> str:
+        """Return why a point has no stall metrics, or "".
+
+        Unless the sweep has measured all points, only those that this query has `measured` count,
+        so that the result does not depend on earlier queries.
+        """
+        if self.is_stored_only:
+            return self._store.meta.first_stall_problem()
+        problems = self.stored().problems
+        return next((problems[point] for point in measured if point in problems), "")
+
     def count_missing(self) -> int:
         """Return the number of finished points that lack stall metrics, and cannot get them now."""
         if not self.is_final:

@@ -78,10 +78,6 @@ class SweepFile:
         """Return the reason for each point that cannot be simulated with the stalls."""
         return self._store.meta.stall_problems()
 
-    def first_stall_problem(self) -> str:
-        """Return the reason for the first point that has no stall metrics, or ""."""
-        return self._store.meta.first_stall_problem()
-
     def finished_trials(self, point: int) -> Part | None:
         """Return all trials of a point, or None if it is not finished."""
         return self._store.whole(point)

@@ -168,3 +168,15 @@ def test_a_sweep_without_any_lasting_leader_rejects_all_rows_quietly():
     vary = {"election-timeout": [500, 510], "latency": [220]}
     with raftfast.sweep("etcd", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
         assert [row["reason"] for row in result.recommend().rows()] == ["unstable"] * 2
+
+
+@pytest.mark.parametrize(
+    "query", ["--per latency", "--worst", "--by failover_ms --worst", "--frontier failover_ms"]
+)
+def test_a_point_that_an_export_could_not_measure_changes_no_later_report(tmp_path, query):
+    sweep = "sweep etcd -L election-timeout=500,1000 -L latency=10,220 -n 200 -o s.db"
+    run_command(*sweep.split(), "--stalls", "0/day", cwd=tmp_path)
+    before = run_command("top", "s.db", *query.split(), cwd=tmp_path).stdout
+    exported = run_command("export", "s.db", "-c", "point,failover_ms", cwd=tmp_path).stdout
+    assert "1," in exported.splitlines()
+    assert run_command("top", "s.db", *query.split(), cwd=tmp_path).stdout == before

@@ -179,8 +179,9 @@ class Knowledge:
                 self._may_pass[:, passed_column] |= self.setup.dominance.safer(row)
         return self._may_pass[:, column]
 
-    def is_precise(self) -> Bools:
-        return np.asarray((self.stages == Stage.PRECISE) & ~np.isnan(self.values[..., 0]))
+    def has_times(self, stage: Stage) -> Bools:
+        """Return whether each cell has failover times from this stage."""
+        return np.asarray((self.stages == stage) & ~np.isnan(self.values[..., 0]))
 
     def has_verdict(self) -> Bools:
         """Return whether each row has been tested wherever it must pass."""

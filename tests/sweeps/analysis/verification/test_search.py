@@ -180,3 +180,11 @@ def test_a_point_that_an_export_could_not_measure_changes_no_later_report(tmp_pa
     exported = run_command("export", "s.db", "-c", "point,failover_ms", cwd=tmp_path).stdout
     assert "1," in exported.splitlines()
     assert run_command("top", "s.db", *query.split(), cwd=tmp_path).stdout == before
+
+
+def test_a_row_without_figures_is_not_called_rough():
+    vary = {"timeouts.scale": [0.1, 0.3, 1], "strategy": ["adaptive"], "nodes": [3, 5]}
+    with raftfast.sweep("logcabin", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
+        text = str(result.recommend())
+    assert "cannot keep a leader" in text
+    assert "rough" not in text

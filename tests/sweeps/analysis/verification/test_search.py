@@ -188,3 +188,12 @@ def test_a_row_without_figures_is_not_called_rough():
         text = str(result.recommend())
     assert "cannot keep a leader" in text
     assert "rough" not in text
+
+
+@pytest.mark.parametrize("where", ["needless_per_month>1", "needless_per_month=3"])
+def test_a_rate_below_a_constraint_is_not_called_too_high(where):
+    vary = {"election-timeout": [1000, 2000]}
+    with raftfast.sweep("etcd", vary=vary, trials=200, jobs=1) as result:
+        text = str(result.recommend(where=where))
+    assert f"misses {where}" in text
+    assert "too many" not in text

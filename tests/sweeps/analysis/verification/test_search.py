@@ -128,6 +128,23 @@ def test_a_frontier_has_each_configuration_in_its_worst_condition():
             assert [row[name] for row in rows] == worst.tolist()
 
 
+def test_a_frontier_does_not_claim_one_condition_for_both_columns(tmp_path):
+    sweep = "sweep ratis -L election_ms=150..300,300..600 -L latency=1,20 -n 200 -o s.db"
+    run_command(*sweep.split(), "--stalls", "1/day", "--stall-ms", "20..300", cwd=tmp_path)
+    text = run_command("top", "s.db", "--frontier", "needless_per_month", cwd=tmp_path).stdout
+    assert "(2 of 2 configurations, each column at its worst)" in " ".join(text.split())
+    assert "all with" not in text
+
+
+def test_missing_points_are_not_blamed_on_a_constraint_or_on_all_points(tmp_path):
+    sweep = "sweep etcd -L election-timeout=1000,2000 -L latency=1,2,3 --shard 1/2 -n 200 -o s.db"
+    run_command(*sweep.split(), "--stalls", "1/day", "--stall-ms", "20..300", cwd=tmp_path)
+    text = " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
+    assert "No configuration qualifies. The closest is" in text
+    text = run_command("top", "s.db", "--frontier", "needless_per_month", cwd=tmp_path).stdout
+    assert "No configuration has a value of election_ms.p99 in every condition." in text
+
+
 @pytest.mark.parametrize("timeouts", [[2000, 4000, 6000, 8000], [2000, 8000]])
 def test_a_timeout_that_loses_the_clients_leases_does_not_qualify(timeouts):
     base = {**ETCD, "scenario": {"event": [{**PAUSES, "for_ms": "500..9000"}]}}

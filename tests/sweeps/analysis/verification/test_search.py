@@ -214,3 +214,19 @@ def test_a_rate_below_a_constraint_is_not_called_too_high(where):
         text = str(result.recommend(where=where))
     assert f"misses {where}" in text
     assert "too many" not in text
+
+
+class Plain:
+    def timeout_ms(self, draw):
+        return draw.uniform_ms
+
+
+def test_the_flaw_of_a_rejected_row_is_not_stated_as_a_risk_of_the_winner(tmp_path):
+    flaw = "running cluster replaces each new leader without any fault"
+    options = {"vary": {"timeouts.scale": [0.1, 1]}, "strategy": Plain, "trials": 200, "jobs": 1}
+    with raftfast.sweep("jraft", tmp_path / "s.db", **options) as result:
+        text = " ".join(str(result.recommend()).split())
+        assert "cannot keep a leader" in text
+        assert flaw not in text
+    text = " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
+    assert f"A point has failed, because a {flaw}." in text

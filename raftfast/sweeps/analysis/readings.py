@@ -275,8 +275,10 @@ def _default_metric(result: SweepColumns) -> str:
     are_events_the_stalls = stalls["for_ms"] is None
     has_fixed_duration = result.main_time == "unavailable_ms"
     has_events = has_fixed_duration and not are_events_the_stalls
-    # The key "under" selects a built-in fault, such as rolling-restart.
-    varies_fault = any(key == "under" or key.startswith("scenario.") for key in result.keys_swept)
+    # The key "under" selects a built-in fault, such as rolling-restart. The clients' writes are no
+    # fault, and the running cluster includes them.
+    keys = set(result.keys_swept) - {"scenario.writes_per_s"}
+    varies_fault = any(key == "under" or key.startswith("scenario.") for key in keys)
     if has_events or varies_fault or any(map(has_lasting_fault, result.spec.kinds)):
         return default_sort_column(result)
     return "failover_tail_ms"

@@ -191,8 +191,11 @@ class BestPoints:
     @property
     def shown(self) -> list[str]:
         """The names of all displayed columns, in order."""
-        second = [] if self.frontier is None else [self.frontier]
-        names = ["point", *self.keys, *self.ranges, self.by, *self.ends, *second, *self.more]
+        names = ["point", *self.keys, *self.ranges]
+        names += [self.by, *self.ends]
+        if self.frontier is not None:
+            names.append(self.frontier)
+        names += self.more
         return list(dict.fromkeys(names))
 
     def records(self, names: Sequence[str]) -> list[dict[str, Any]]:
@@ -311,9 +314,10 @@ def _frontier_conditions(result: SweepColumns, query: Query) -> list[str]:
     conditions = condition_keys(result.spec, None)
     has_choices = len(conditions) < len(result.spec.keys)
     is_trade_off = not set(conditions).isdisjoint(query.sort_columns)
-    return (
-        conditions if has_choices and not is_trade_off and set(conditions) - set(query.per) else []
-    )
+    vary_within_groups = not set(conditions) <= set(query.per)
+    if has_choices and vary_within_groups and not is_trade_off:
+        return conditions
+    return []
 
 
 class _Layout:

@@ -8,6 +8,8 @@ configuration's whole family (dominance.py).
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import numpy as np
 
 from raftfast._util.array_types import Bools, Floats, Ints
@@ -47,11 +49,13 @@ class TrialBounds:
         by_family = [spec.scenario(int(points[row].max())) for row in first_rows]
         by_column = [spec.scenario(point) for point in points.max(axis=0).tolist()]
 
-        def either(in_family: list[bool], in_column: list[bool]) -> Bools:
+        def cells_where(applies: Callable[[Scenario], bool]) -> Bools:
+            in_family = [applies(scenario) for scenario in by_family]
+            in_column = [applies(scenario) for scenario in by_column]
             return np.asarray(np.logical_or.outer(np.take(in_family, families), in_column))
 
-        is_unrelated = either(*(list(map(_is_unrelated, part)) for part in (by_family, by_column)))
-        self._has_memory = either(*(list(map(has_memory, part)) for part in (by_family, by_column)))
+        is_unrelated = cells_where(_is_unrelated)
+        self._has_memory = cells_where(has_memory)
         self.is_tight = ~is_unrelated & ~self._has_memory
         self.may_sharpen = self.is_tight.copy()
         self.expected_ms, self._lowest_ms = _read(cells, "election_ms", metric)

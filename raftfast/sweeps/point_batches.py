@@ -13,7 +13,6 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from operator import itemgetter
 
 from .specs.spec import Spec
 
@@ -27,13 +26,14 @@ _BATCHES_PER_WORKER = 4  # With fewer batches, the workers would finish unevenly
 class PointBatches:
     """An iterator over the batches that wait for a worker. `hand_back` refills it, even if empty.
 
-    The `quick` points share batches, and each of the `slow` points has its own.
+    Quick points share batches, and otherwise each point has its own.
     """
 
-    def __init__(self, *, quick: Sequence[int], slow: Sequence[int], workers: int) -> None:
+    def __init__(self, points: Sequence[int], workers: int, *, are_quick: bool) -> None:
         batches_wanted = _BATCHES_PER_WORKER * max(1, workers)  # Dask may have no worker just now.
-        size = min(math.ceil(len(quick) / batches_wanted), _POINTS_MAX)
-        self._waiting = deque(_interleaved(_divided(slow, 1), _divided(quick, max(1, size))))
+        size_max = _POINTS_MAX if are_quick else 1
+        size = min(math.ceil(len(points) / batches_wanted), size_max)
+        self._waiting = deque(_divided(points, max(1, size)))
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -51,17 +51,6 @@ class PointBatches:
         # Neighbouring points tend to be equally slow, so this many will fit into a batch again.
         smaller_batches = _divided(batch[finished:], finished)
         self._waiting.extendleft(reversed(smaller_batches))
-
-
-def _interleaved(slow: list[Sequence[int]], quick: list[Sequence[int]]) -> list[Sequence[int]]:
-    """Mix the batches evenly, so that the pace so far predicts the remaining time.
-
-    A slow batch comes first and a quick one last, so that the workers finish together.
-    """
-    by_progress = [(at / len(slow), batch) for at, batch in enumerate(slow)]
-    by_progress += [((at + 1) / len(quick), batch) for at, batch in enumerate(quick)]
-    by_progress.sort(key=itemgetter(0))
-    return [batch for _, batch in by_progress]
 
 
 def _divided(points: Sequence[int], size: int) -> list[Sequence[int]]:

@@ -77,15 +77,15 @@ def failover_ms(tables=TABLES, path=None, **options):
     [(2000, 1, 32), (2000, 64, 8), (2000, 0, 32), (60, 2, 8), (60, 64, 1), (1, 1, 1)],
 )
 def test_each_worker_gets_several_batches(points, workers, size):
-    batches = list(PointBatches(quick=range(points), slow=[], workers=workers))
+    batches = list(PointBatches(range(points), workers=workers, are_quick=True))
     assert len(batches[0]) == size
     assert [point for batch in batches for point in batch] == list(range(points))
 
 
-def test_slow_points_run_alone_between_the_batches_of_quick_points():
-    batches = PointBatches(quick=[0, 1, 2, 3, 4], slow=[5, 6], workers=1)
-    assert list(batches) == [[5], [0, 1], [6], [2, 3], [4]]
-    assert not list(PointBatches(quick=[], slow=[], workers=1))
+def test_slow_points_run_alone():
+    batches = PointBatches(list(range(20)), workers=1, are_quick=False)
+    assert list(batches) == [[point] for point in range(20)]
+    assert not list(PointBatches([], workers=1, are_quick=True))
 
 
 @pytest.mark.parametrize("point_s", [0.001, 0.04, 0.3, 0.49, 0.9, 30])
@@ -94,7 +94,7 @@ def test_a_batch_takes_at_most_a_second_or_one_point(clock, point_s):
         clock.now_s += point_s
         return point
 
-    batches = PointBatches(quick=list(range(200)), slow=[], workers=1)
+    batches = PointBatches(list(range(200)), workers=1, are_quick=True)
     finished = []
     for batch in batches:
         began_s = clock.now_s
@@ -106,14 +106,14 @@ def test_a_batch_takes_at_most_a_second_or_one_point(clock, point_s):
 
 
 def test_the_rest_of_a_slow_batch_is_shared_among_the_workers():
-    batches = PointBatches(quick=list(range(28)), slow=[], workers=1)
+    batches = PointBatches(list(range(28)), workers=1, are_quick=True)
     batches.hand_back(next(batches), finished=2)
     assert list(batches)[:4] == [[2, 3], [4, 5], [6], [7, 8, 9, 10, 11, 12, 13]]
 
 
 @pytest.mark.parametrize("jobs", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_workers_also_run_the_points_that_the_last_batch_hands_back(jobs):
-    batches = PointBatches(quick=list(range(50)), slow=[], workers=jobs)
+    batches = PointBatches(list(range(50)), workers=jobs, are_quick=True)
     finished = []
     for batch, first in processes.each_result(min, batches, jobs):
         batches.hand_back(batch, finished=1)

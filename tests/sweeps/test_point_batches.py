@@ -36,14 +36,14 @@ def clock(monkeypatch):
 @pytest.fixture
 def transactions(monkeypatch):
     """The points whose stall metrics each transaction has stored."""
-    keep = MetaTable.keep_stall_records
+    keep = MetaTable.keep_stall_outcomes
     stored = []
 
     def recording_keep(self, records):
         keep(self, records)
         stored.append(list(records))
 
-    monkeypatch.setattr(MetaTable, "keep_stall_records", recording_keep)
+    monkeypatch.setattr(MetaTable, "keep_stall_outcomes", recording_keep)
     return stored
 
 

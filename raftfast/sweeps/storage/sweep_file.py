@@ -74,10 +74,6 @@ class SweepFile:
         """Replace the `measurements`, if the file can be written."""
         self._store.meta.keep_measurements(text)
 
-    def stall_problems(self) -> dict[int, str]:
-        """Return the reason for each point that cannot be simulated with the stalls."""
-        return self._store.meta.stall_problems()
-
     def finished_trials(self, point: int) -> Part | None:
         """Return all trials of a point, or None if it is not finished."""
         return self._store.whole(point)

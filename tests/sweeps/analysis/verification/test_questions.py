@@ -61,7 +61,7 @@ def failed(error):
 def test_only_amounts_have_extremes_and_the_largest_come_first(
     axes, columns, extremes, with_faults
 ):
-    assert clusters_of(spec_of(axes))[1:4] == (columns, extremes, with_faults)
+    assert clusters_of(spec_of(axes))[:3] == (columns, extremes, with_faults)
 
 
 def test_the_neighbours_of_a_missing_corner_are_extreme():

@@ -182,9 +182,11 @@ def test_a_condition_without_a_lasting_leader_rejects_its_row_quietly():
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
 def test_a_sweep_without_any_lasting_leader_rejects_all_rows_quietly():
-    vary = {"election-timeout": [500, 510], "latency": [220]}
-    with raftfast.sweep("etcd", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
+    vary = {"timeouts.scale": [0.3, 0.4], "strategy": ["adaptive"]}
+    with raftfast.sweep("logcabin", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
         assert [row["reason"] for row in result.recommend().rows()] == ["unstable"] * 2
+        assert [row["point"] for row in result.top(per="scale")] == [None, None]
+        assert result.recommend(where="scale=0.3").setting is None
 
 
 @pytest.mark.parametrize(

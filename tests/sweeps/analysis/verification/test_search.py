@@ -232,3 +232,12 @@ def test_the_flaw_of_a_rejected_row_is_not_stated_as_a_risk_of_the_winner(tmp_pa
         assert flaw not in text
     text = " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
     assert f"A point has failed, because a {flaw}." in text
+
+
+@pytest.mark.parametrize("latencies", [[220, 221], [10, 220]])
+def test_a_single_configuration_without_a_lasting_leader_meets_no_constraint(latencies):
+    tables = {"base": {"preset": "etcd", "election-timeout": 500}, "sweep": {"latency": latencies}}
+    with raftfast.sweep(tables, trials=200, stalls=(0, 0), jobs=1) as result:
+        text = " ".join(str(result.recommend()).split())
+    assert text.startswith("The cluster does not qualify, because it cannot keep a leader")
+    assert "the constraint" not in text

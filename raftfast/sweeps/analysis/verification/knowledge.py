@@ -122,7 +122,8 @@ class Knowledge:
         self.failed_columns: Counter[int] = Counter()
         self.unconfirmed_columns: set[int] = set()
         self.current_leases: dict[int, float] = {}
-        self.lost_leases: dict[int, LostLeases] = {}
+        self.lost_leases: dict[int, LostLeases] = {}  # the worst of each row's `_lease_failures`
+        self._lease_failures: dict[int, dict[int, LostLeases]] = {}
         self.rules = RuleFindings()
         self.preferences: dict[int, Preference] = {}
         self.answers: Counter[object] = Counter()
@@ -385,14 +386,15 @@ class Knowledge:
         current = self.current_leases[column]
         limit = lost_leases_max(current)
         is_near = limit / _ROUGH_LEASES_FACTOR < per_month < limit * _ROUGH_LEASES_FACTOR
-        worst = self.lost_leases.get(row)
-        if worst and worst.condition == column:  # This was a smaller sample.
-            worst = None
-            del self.lost_leases[row]
+        failures = self._lease_failures.setdefault(row, {})
+        failures.pop(column, None)  # This was a smaller sample.
         if is_near and self.stages[cell] < Stage.PRECISE:
             self.is_open[cell] = True
-        elif per_month > limit and (worst is None or per_month > worst.per_month):
-            self.lost_leases[row] = LostLeases(per_month, current, column)
+        elif per_month > limit:
+            failures[column] = LostLeases(per_month, current, column)
+        self.lost_leases.pop(row, None)
+        if failures:
+            self.lost_leases[row] = max(failures.values())
 
     def _update(self, rows: slice | list[int] | Ints) -> None:
         passes = self.defects[rows] == 0

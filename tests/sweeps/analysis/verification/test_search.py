@@ -1,11 +1,14 @@
 """The search finds the winner of measuring every point precisely, whatever the sweep's size."""
 
+import dataclasses
 import random
 
+import msgspec
 import numpy as np
 import pytest
 
 import raftfast
+from raftfast.sweeps.analysis.readings import Question
 from raftfast.sweeps.analysis.recommender import Search
 from raftfast.sweeps.analysis.verification.questions import Need, Topic
 from raftfast.sweeps.point_judge import PointJudge, Stage
@@ -157,6 +160,25 @@ def test_a_timeout_that_loses_the_clients_leases_does_not_qualify(timeouts):
         assert "The closest is election-timeout = 8000, but its clients lose" in text
         lenient = result.recommend(where="needless_per_month<=100")
         assert lenient.qualifies(0) and lenient.qualifies(len(timeouts) - 1) is False
+
+
+def test_lost_leases_in_one_condition_outlast_the_correction_of_a_worse_one():
+    tables = {"base": {**ETCD, "clients": {"lease": "kubernetes"}}, "trials": 10}
+    tables["sweep"] = {"election-timeout": [2000, 4000], "latency": [1, 5]}
+    with raftfast.sweep(tables, jobs=1) as result:
+        known = Search.of(result, Question(result, None, (), None, None)).known
+        stable = result._measurements.judge.measure(2, Stage.ROUGH)
+    known.current_leases.update({0: 0.0, 1: 0.0})
+
+    def record(column, stage, per_month):
+        expectation = dataclasses.replace(stable.expectation, lost_leases_per_month=per_month)
+        known.record((1, column), stage, msgspec.structs.replace(stable, expectation=expectation))
+
+    record(0, Stage.PRECISE, 5.0)
+    record(1, Stage.ROUGH, 9.0)
+    assert known.lost_leases[1] == (9.0, 0.0, 1)
+    record(1, Stage.PRECISE, 0.0)
+    assert known.lost_leases[1] == (5.0, 0.0, 0)
 
 
 def test_an_outdated_sweep_with_stalls_is_not_simulated_again(monkeypatch, tmp_path):

@@ -22,10 +22,10 @@ STEADY = {
 TCP = {"network.transport": "tcp", "network.thin_streams": False}
 
 
-def run_trial(keys, shortcut, trial=0):
-    """Return the interpreted ensemble after a trial."""
+def run_trial(keys, shortcut, trial=0, trials=1):
+    """Return the interpreted ensemble after some trials."""
     worker = worker_with(shortcut, engine_config(Scenario.from_dict(STEADY | keys)), "python")
-    worker.run(1, trial, 1)
+    worker.run(1, trial, trials)
     return worker.ensemble
 
 
@@ -51,6 +51,15 @@ def test_heartbeats_are_skipped_if_a_first_repair_could_outlast_a_timeout():
     """If the skip admitted first repairs, `keeps_followers` would prevent all skipping."""
     keys = TCP | {"network.loss": 0.001, "timeouts.election_ms": [150, 300]}
     assert skipped_share(keys) > 0.9
+
+
+def test_ties_on_aligned_clocks_do_not_stop_skipping():
+    """If skips passed the outsiders' timers, `TimerTies` would leave all to the event loop."""
+    keys = {"cluster.nodes": 7, "timeouts.tick_ms": 100, "timeouts.tick_phase": "aligned"}
+    keys |= {"timeouts.election_ms": [300, 500], "protocol.pre_vote": "on"}
+    cut = {"do": "partition", "groups": [[4, 5, 6]], "every_ms": 4000, "for_ms": 3000}
+    ensemble = run_trial(keys | {"scenario.event": [cut]}, "event loop", trials=30)
+    assert ensemble.skips_heartbeats
 
 
 def test_a_skip_beyond_writes_ends_while_no_lost_message_waits():

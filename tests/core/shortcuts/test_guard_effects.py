@@ -54,7 +54,7 @@ def test_heartbeats_are_skipped_if_a_first_repair_could_outlast_a_timeout():
 
 
 def test_ties_on_aligned_clocks_do_not_stop_skipping():
-    """If skips passed the outsiders' timers, `TimerTies` would leave all to the event loop."""
+    """Such ties are frequent, but last only if a timeout equals the heartbeat interval."""
     keys = {"cluster.nodes": 7, "timeouts.tick_ms": 100, "timeouts.tick_phase": "aligned"}
     keys |= {"timeouts.election_ms": [300, 500], "protocol.pre_vote": "on"}
     cut = {"do": "partition", "groups": [[4, 5, 6]], "every_ms": 4000, "for_ms": 3000}

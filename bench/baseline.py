@@ -1,7 +1,5 @@
 """Stores instruction counts as a baseline, and compares new counts with it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

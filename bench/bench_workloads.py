@@ -1,7 +1,5 @@
 """Every workload, either timed by pytest-benchmark or compared with the commit of --against."""
 
-from __future__ import annotations
-
 import pytest
 
 from bench.suite import ALL, SLOW

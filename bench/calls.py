@@ -3,8 +3,6 @@
 Earlier versions of raftfast run this module too, so each function imports only what it needs.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Callable, Mapping, Sequence

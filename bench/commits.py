@@ -1,7 +1,5 @@
 """Builds an earlier commit of this repository, to compare it with the same compiler."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The options of `pytest bench`, and its table."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Counts the instructions of workloads under valgrind, and describes the environment."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

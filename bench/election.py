@@ -5,8 +5,6 @@
 prints the CPU time in seconds and the mean time to a leader in ms.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 import time

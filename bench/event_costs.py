@@ -5,8 +5,6 @@ simulates in each cluster, and prints the factors whose prices come closest to t
 The factors decide the length of a confirming run, so a change of them moves estimates.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 from collections.abc import Sequence

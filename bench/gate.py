@@ -1,7 +1,5 @@
 """Compares the speed of the working tree with a commit."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 

@@ -24,8 +24,6 @@ Exit codes:
   4  valgrind or the baseline is missing, the baseline lacks a workload, or the environment differs
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -5,8 +5,6 @@
 takes about two minutes, prints a table, and writes it into bench/RESULTS.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs the programs that the benchmarks need."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -7,8 +7,6 @@ into bench/RESULTS.md. It also updates the README's speeds. All programs take tu
 a machine drifts; the table has the medians. It needs a C compiler.
 """
 
-from __future__ import annotations
-
 import argparse
 import platform
 import re

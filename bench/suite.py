@@ -1,7 +1,5 @@
 """The benchmarks of `pytest bench`, and the rows of speed.py."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterable
 from functools import partial

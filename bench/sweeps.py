@@ -6,8 +6,6 @@ prints a table, and writes it into bench/RESULTS.md. Each sweep is a whole comma
 with its report, but without the start of Python and the imports. The table has the medians.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys

@@ -1,7 +1,5 @@
 """Measures the delay and the CPU time that the network of `raftfast measure` adds."""
 
-from __future__ import annotations
-
 import os
 import socket
 import statistics

@@ -4,8 +4,6 @@ A *round* is one call of a workload. A *run* is a few rounds in a new process, b
 also depends on the memory layout of the process.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import resource

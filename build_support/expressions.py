@@ -1,7 +1,5 @@
 """The expressions that the core may use, and their types. Any other expression is rejected."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The combinations of operators and types that give the same result in C as in Python."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Mapping, Sequence
 

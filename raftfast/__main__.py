@@ -5,6 +5,8 @@ import os
 import signal
 import sys
 from types import FrameType
+lazy import _thread
+lazy import threading
 
 _KEPT_BYTES = 30 << 20
 
@@ -32,15 +34,12 @@ def main() -> int:
             sys.__unraisablehook__(error)
             return
         # Python ignores exceptions in finalisers, so raise the KeyboardInterrupt again shortly.
-        import _thread
-        import threading
-
         threading.Timer(0.05, _thread.interrupt_main).start()
 
     sys.unraisablehook = unraisable
     try:
         signal.signal(signal.SIGTERM, interrupt)
-        from .cli import main as run
+        from .cli import main as run  # noqa: PLC0415 (Ctrl-C may interrupt this import.)
     except KeyboardInterrupt:
         sys.stderr.write("raftfast: interrupted\n")
         return 130

@@ -1,7 +1,5 @@
 """Removes passwords and tokens from the text that raftfast prints or saves."""
 
-from __future__ import annotations
-
 import re
 
 HIDDEN = "***"

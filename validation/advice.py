@@ -7,8 +7,6 @@ with the recommended timeout, has the same stalls for another 30 days, and gives
 Blame: how often `tune` names a member for its stalls, if all members are equal and if one is not.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

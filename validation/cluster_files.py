@@ -1,7 +1,5 @@
 """Writes the logs and metrics of a synthetic etcd cluster, whose true history is known."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

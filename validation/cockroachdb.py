@@ -3,8 +3,6 @@
 python validation/cockroachdb.py
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from raftfast import Scenario, run

@@ -3,8 +3,6 @@
 With --update, it replaces the table in validation/CONVERGENCE.md.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -6,8 +6,6 @@ Its leader was killed or paused repeatedly.
 A failover ends when another member logs that it leads. A "library" ran alone, in a small program.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

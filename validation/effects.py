@@ -6,8 +6,6 @@ The truth comes from the same sweep with many more trials. The default of 200 se
 five minutes.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

@@ -12,8 +12,6 @@ takes hundreds of rounds. LogCabin starts a candidate's timer before it writes t
 median is 0.6 s.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -10,8 +10,6 @@ The measured times are saved in FOLDER. Files that are already there are not mea
 The etcdctl on PATH should be the program itself, because a wrapper in Python is slow to start.
 """
 
-from __future__ import annotations
-
 import csv
 import os
 import sys

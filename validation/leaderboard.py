@@ -6,8 +6,6 @@ The page holds the ranking of `raftfast rank PRESET --suite` for two presets. Th
 takes a few minutes on two cores. Afterwards, check that the text around them still holds.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -10,8 +10,6 @@ renewed shortly before the crash, as if its holder had crashed with the leader.
 The program needs etcd. It prints what happened beside what is simulated.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import csv

@@ -5,8 +5,6 @@
 It needs what validation/real_systems.py needs, and takes about two minutes.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

@@ -11,8 +11,6 @@ and its standard error. The difference is missing if there were hardly any elect
 election never ended. PySyncObj takes minutes.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Compares the recorded cuts of real clusters with their presets, and prints a Markdown table."""
 
-from __future__ import annotations
-
 import csv
 from bisect import bisect_left
 from collections import defaultdict

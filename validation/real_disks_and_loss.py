@@ -11,8 +11,6 @@ scenario NAME.toml configured both the real cluster and the simulation. These co
     outages        START_S:LENGTH_MS for each wait of over 300 ms for a successful write
 """
 
-from __future__ import annotations
-
 import csv
 import math
 import statistics

@@ -16,8 +16,6 @@ namespaces. The script starts them itself, because it also writes to them and de
 writes. The hazard `disk` also needs `strace`, and the right to trace the servers.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import csv

@@ -6,8 +6,6 @@ It prints the table in docs/background/validation.md from the recordings in
 tests/data/measured/needless-elections/, which validation/record_pauses.py made.
 """
 
-from __future__ import annotations
-
 import csv
 import math
 from dataclasses import dataclass

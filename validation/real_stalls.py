@@ -12,8 +12,6 @@ the process of the current leader at random, and continues it later. Then it pri
 It needs what validation/real_etcd.py needs.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

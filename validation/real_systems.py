@@ -12,8 +12,6 @@ servers can reach only loopback. It needs Linux, the programs `unshare` and `ip`
 right to create user namespaces.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

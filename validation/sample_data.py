@@ -9,8 +9,6 @@ in the metrics accordingly. Everything else is as etcd wrote it.
 It needs what validation/real_etcd.py needs.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import random

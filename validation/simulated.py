@@ -1,7 +1,5 @@
 """Simulates the crashes and pauses that were measured with real systems."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -6,8 +6,6 @@ Each strategy is measured after crashes of the leader, and under a lasting fault
 and server 1 reaches only server 4. The simulated values are printed beside the measured ones.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor

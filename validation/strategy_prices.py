@@ -5,8 +5,6 @@
 All entries have the same five servers, timeouts and stalls, so that only the strategies differ.
 """
 
-from __future__ import annotations
-
 import json
 import tomllib
 from collections.abc import Collection

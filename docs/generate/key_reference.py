@@ -4,8 +4,6 @@ It consists of the preset "default" and the tables in docs/reference/scenarios.m
 compares and updates both.
 """
 
-from __future__ import annotations
-
 import re
 from inspect import cleandoc
 from textwrap import wrap

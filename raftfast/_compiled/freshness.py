@@ -5,11 +5,12 @@ of the file's bytes, a hash of its code, and its name. Comments and docstrings a
 line endings are ignored.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import os
+lazy import ast
+
+lazy from raftfast.errors import RaftfastError
 
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _SUFFIXES = {"core": (".py",), "_compiled": (".pxd", ".h")}
@@ -44,9 +45,6 @@ def is_fresh(stamp: str) -> bool:
 
 def check() -> None:
     """Raise RaftfastError if the extension was not built from the current source files."""
-    # Imported here, because the build runs this file on its own.
-    from raftfast.errors import RaftfastError
-
     simulator = importlib.import_module(f"{__package__}.simulator")
 
     if not is_fresh(getattr(simulator, "SOURCES", "")):
@@ -76,8 +74,6 @@ def _sources() -> dict[str, bytes]:
 
 def _code_hash(name: str, content: bytes) -> str:
     """Return a hash that ignores the comments, docstrings and layout of a Python file."""
-    import ast
-
     if not name.endswith(".py"):
         return _hash(content)
     try:

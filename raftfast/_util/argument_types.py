@@ -1,7 +1,5 @@
 """Converts and checks the arguments of a public function, according to their annotations."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import math

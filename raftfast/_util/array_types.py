@@ -1,7 +1,5 @@
 """Type aliases for numpy arrays, kept out of type_aliases.py because numpy is slow to import."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

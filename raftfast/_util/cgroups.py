@@ -1,7 +1,5 @@
 """Finds the control groups with which Linux limits a container or a batch job."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

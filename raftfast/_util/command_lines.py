@@ -1,7 +1,5 @@
 """Formats the commands that raftfast prints, so that they can be pasted into the user's shell."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

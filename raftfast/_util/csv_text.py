@@ -1,7 +1,5 @@
 """Writes CSV in a way that stops spreadsheets from treating cells as formulas."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

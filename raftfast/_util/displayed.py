@@ -9,15 +9,14 @@ from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
+lazy import numpy as np
+lazy import pandas as pd
+lazy from matplotlib.axes import Axes
+lazy from numpy.typing import NDArray
+
 from . import extras
 from .arguments import converting_arguments
 from .toml import inline
-
-if TYPE_CHECKING:
-    import numpy as np
-    import pandas as pd
-    from matplotlib.axes import Axes
-    from numpy.typing import NDArray
 
 
 class Displayed:

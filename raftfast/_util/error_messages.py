@@ -1,12 +1,11 @@
 """Building blocks for error messages about invalid values and unknown names."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import accumulate
 from typing import Any, NamedTuple
+lazy from difflib import get_close_matches
 
 from raftfast._secrets import public_value
 from raftfast.errors import InputError
@@ -107,8 +106,6 @@ def type_description(value: object) -> str:
 
 def suggestion(word: object, valid_names: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the known name closest to a mistyped one, or "" if none is close."""
-    from difflib import get_close_matches
-
     near = get_close_matches(str(word), list(valid_names), n=1, cutoff=cutoff)
     return near[0] if near else ""
 
@@ -136,8 +133,6 @@ def unknown_key(name: object, valid_names: Collection[str], where: str) -> str:
 
 def suggestions(word: str, valid_names: Sequence[str]) -> list[str]:
     """Return the known names that begin with `word`, followed by similar names, closest first."""
-    from difflib import get_close_matches
-
     starting = [name for name in valid_names if word and name.startswith(word)]
     return list(dict.fromkeys([*starting, *get_close_matches(word, valid_names)]))
 

@@ -1,7 +1,5 @@
 """Imports the optional libraries that only some features need."""
 
-from __future__ import annotations
-
 import importlib.util
 from typing import Any
 

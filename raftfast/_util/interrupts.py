@@ -1,7 +1,5 @@
 """Stops long computations promptly on Ctrl-C or SIGTERM, in this process and in its workers."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
@@ -9,11 +7,8 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import socket
-
+lazy import multiprocessing
+lazy import socket
 
 POLL_S = 0.1
 _PARENT_POLL_S = 0.3
@@ -136,8 +131,6 @@ def exit_with_parent(stop: Callable[[], None]) -> None:
     the worker time to return partial results. The worker ignores Ctrl-C, because the parent handles
     Ctrl-C and then stops its workers.
     """
-    import socket
-
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     # Use a wakeup descriptor, which receives a signal immediately. A Python signal handler runs in
     # the main thread only after the compiled simulator returns, which may take hours.
@@ -153,8 +146,6 @@ def _watch_parent(stop: Callable[[], None], receiver: socket.socket, sender: soc
 
     `sender` is passed only to keep a reference to it, so that the socket stays open.
     """
-    import multiprocessing  # Imported late, because most commands start no other process.
-
     parent = multiprocessing.parent_process()
     parent_pid = os.getppid()
     receiver.settimeout(_PARENT_POLL_S)

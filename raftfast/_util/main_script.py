@@ -1,7 +1,5 @@
 """Keeps spawned workers from running the user's main script again."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 import sys

@@ -1,12 +1,12 @@
 """Finds out how much memory this process can use."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+lazy import ctypes
+lazy import resource
 
 from .cgroups import PROCESS, folders, kernel_text
 
@@ -40,8 +40,6 @@ def physical_bytes() -> float:
 
 
 def _windows_bytes() -> float:
-    import ctypes
-
     # MEMORYSTATUSEX begins with its own size and the load, in 32 bits each, and then the total.
     status = (ctypes.c_uint64 * 8)()
     status[0] = ctypes.sizeof(status)
@@ -57,9 +55,7 @@ def _left_by_cgroups() -> Iterator[int]:
 
 
 def _left_by_ulimit(threads: int) -> Iterator[int]:
-    try:
-        import resource
-    except ImportError:  # Windows has no such limits.
+    if sys.platform == "win32":  # Windows has no such limits.
         return
     for kind, used, thread_bytes in (
         (resource.RLIMIT_AS, "VmSize:", _THREAD_BYTES),

@@ -4,8 +4,6 @@ A command declares its outputs first, and any code that opens a user's file call
 This also protects inputs that are named only inside another file.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

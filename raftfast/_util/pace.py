@@ -1,7 +1,5 @@
 """Predicts how long further trials would take, for the advice to add them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from .wording import duration

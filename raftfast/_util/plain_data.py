@@ -1,13 +1,13 @@
 """Converts the values that Python users pass to the types that a TOML file can hold."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from itertools import islice
 from typing import Any
+
+lazy import numpy as np
 
 from raftfast.errors import InputError
 
@@ -77,8 +77,6 @@ def duration_ms(duration: Any) -> Any:
     """Convert a duration, or an array of numpy's durations. NaT becomes nan."""
     if isinstance(duration, timedelta):
         return duration / timedelta(milliseconds=1)
-    import numpy as np
-
     unit, _ = np.datetime_data(duration.dtype)
     if unit in ("generic", "M", "Y"):  # These units have no fixed length.
         return math.nan

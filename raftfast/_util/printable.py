@@ -1,7 +1,5 @@
 """Makes text from untrusted files safe to display."""
 
-from __future__ import annotations
-
 import re
 
 # Control characters, which could form escape sequences, and characters that change the direction of

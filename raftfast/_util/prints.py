@@ -1,7 +1,5 @@
 """Keeps a strategy's print calls out of a command's JSON or CSV, and hides repeated calls."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys
@@ -10,6 +8,7 @@ from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from typing import TextIO
 
 from .arguments import is_command
+lazy from .processes import is_alone
 
 _VARIABLE = "RAFTFAST_PRINTS_DIVERTED"
 _stdout: list[TextIO] = []
@@ -17,11 +16,8 @@ _stdout: list[TextIO] = []
 
 def hidden() -> AbstractContextManager[object]:
     """Discard what a block prints, unless the program's other threads share `sys.stdout`."""
-    if not is_command() and threading.active_count() > 1:
-        from .processes import is_alone  # Most runs do not need its imports.
-
-        if not is_alone():
-            return nullcontext()
+    if not is_command() and threading.active_count() > 1 and not is_alone():
+        return nullcontext()
     return redirect_stdout(io.StringIO())
 
 

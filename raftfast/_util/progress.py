@@ -1,7 +1,5 @@
 """Reports details to the progress callbacks that can show more than two counts."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 
 from .type_aliases import Progress

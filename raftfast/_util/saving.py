@@ -1,7 +1,5 @@
 """Writes the files that the user has asked for, without harming what is already there."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil
@@ -12,6 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from itertools import chain, count
 from pathlib import Path
 from typing import BinaryIO
+lazy from tempfile import TemporaryDirectory
 
 from raftfast.errors import InputError
 from .files import is_special
@@ -98,8 +97,6 @@ def replacement(path: FilePath) -> Iterator[Path]:
     with ExitStack() as stack:
         folder = target.parent
         if old is not None and not os.access(folder, os.W_OK):
-            from tempfile import TemporaryDirectory  # Most commands do not need its imports.
-
             folder = Path(stack.enter_context(TemporaryDirectory()))
         part = folder / f".{target.name}.{os.getpid()}.part"
         stack.callback(_remove, part)

@@ -1,7 +1,5 @@
 """Writes keys and values as TOML."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

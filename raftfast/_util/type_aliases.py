@@ -1,7 +1,5 @@
 """Type aliases that several layers use."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 

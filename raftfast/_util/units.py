@@ -3,8 +3,6 @@
 The same parser reads options, scenario files, thresholds, table cells and the durations in logs.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Breaks a text into lines, but never between a number and its unit or its noun."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from typing import Any

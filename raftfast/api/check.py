@@ -5,8 +5,6 @@ times is a *benchmark*, and its `method` says how it was measured and read. It i
 baseline by its name (UNNAMED if it has none), or by `method.fallback_name` if no name matches.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import warnings
@@ -37,6 +35,7 @@ from raftfast.comparisons.measurements.files import is_times_file
 from raftfast.errors import InputError, Notice
 from raftfast.readers.times.file_names import Files, name_after_files
 from raftfast.scenarios.loading.layers import read_toml
+lazy from raftfast.benchmarks.check.gate import BenchmarkGate
 
 _NUMBER = re.compile(r"[\s\d.eE+-]+|inf")
 
@@ -203,8 +202,6 @@ def _gate(
         methods += baseline.methods
     if not any(method.tool for method in methods):
         return TimesGate()
-    from raftfast.benchmarks.check.gate import BenchmarkGate
-
     return BenchmarkGate(columns)
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -60,7 +60,7 @@ from raftfast.runs.api import run
 from raftfast.runs.capacity import check_memory
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
 from raftfast.runs.long_run.own_faults import choose_faults, require_own_stalls
-from raftfast.runs.long_run.stalls import check_crashes, stall_events
+from raftfast.runs.long_run.stalls import Stalls, check_crashes, stall_events
 from raftfast.runs.problem_rules import Subject
 from raftfast.runs.problems import warn_after_trials
 from raftfast.runs.result import Result
@@ -68,10 +68,10 @@ from raftfast.scenarios import preset
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import full_metric
-
-if TYPE_CHECKING:
-    from raftfast.runs.long_run.stalls import Stalls
-    from raftfast.sweeps.results import SweepResult
+lazy from raftfast.benchmarks.comparison import compare_benchmark_files
+lazy from raftfast.comparisons.running_clusters import with_running_clusters
+lazy from raftfast.comparisons.simulations.sweep_points import compare_points
+lazy from raftfast.sweeps.results import SweepResult
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
 MAX_TRIALS = 1_000_000
@@ -346,9 +346,6 @@ def _compare_sweep(
     jobs: int | None,
     progress: Progress | None,
 ) -> Compared:
-    from raftfast.comparisons.simulations.sweep_points import compare_points
-    from raftfast.sweeps.results import SweepResult
-
     workers = 1 if jobs is None else cores.workers(jobs)
     if not isinstance(sweep, SweepResult | str | os.PathLike):
         raise InputError(f"{ONE_SWEEP}; to group measured times, use per", key="by")
@@ -374,8 +371,6 @@ def _compare_times(inputs: Inputs, criteria: _Criteria) -> Compared:
     band = criteria.requested_band
     arguments = times_by_side, reference, band, criteria.metrics, criteria.correction
     if any(times.method.tool for side in times_by_side.values() for times in side.values()):
-        from raftfast.benchmarks.comparison import compare_benchmark_files
-
         return compare_benchmark_files(*arguments)
     return compare_files(*arguments)
 
@@ -449,9 +444,6 @@ def _with_clusters(compared: Compared, request: _Request, progress: Progress) ->
     faults = choose_faults(scenarios.values(), request.stalls, request.crashes_per_month)
     if faults is None:
         return compared
-    # Most comparisons do not need this import.
-    from raftfast.comparisons.running_clusters import with_running_clusters
-
     return with_running_clusters(compared, scenarios, faults, request.jobs, progress)
 
 

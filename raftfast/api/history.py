@@ -6,8 +6,6 @@ simulated scenarios, and its `measured` times of real elections or of a code ben
 A *trend* follows one metric through the versions, and refers to each version by its index.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import warnings
@@ -29,6 +27,8 @@ from raftfast.comparisons.elections import Elections
 from raftfast.comparisons.measurements.election_files import joined_elections, read_files
 from raftfast.errors import InputError, Notice
 from raftfast.statistics.metric import single_metric
+lazy from raftfast.benchmarks.history.stored_runs import stored_runs
+lazy from raftfast.benchmarks.history.tracker import BenchmarkTracker
 
 _BASELINE_KEYS = (b"format", b"raftfast", b"scenarios")
 _SEARCHED_BYTES = 2**24
@@ -89,8 +89,6 @@ def history(
     source = names[0] if len(names) == 1 else "Files"
     checklist = _checklist(checks, names[0], files[-1])
     if any(map(_has_benchmarks, files)):
-        from raftfast.benchmarks.history.tracker import BenchmarkTracker
-
         return BenchmarkTracker(checklist, metrics).history(source, files, notes)
     return Tracker(checklist, metrics).history(source, files, notes)
 
@@ -127,8 +125,6 @@ def _read(names: Sequence[str], read_times: ReadTimes) -> tuple[list[Version], l
     (name,) = names
     if not os.path.isdir(name):
         return versions_in_git(name, read_times)
-    from raftfast.benchmarks.history.stored_runs import stored_runs
-
     return stored_runs(name, version), []
 
 

@@ -1,7 +1,5 @@
 """Compares files or folders that hold the output of benchmark tools."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

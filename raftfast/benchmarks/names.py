@@ -1,7 +1,5 @@
 """Shortens the names of benchmarks for reports."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

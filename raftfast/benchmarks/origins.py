@@ -1,7 +1,5 @@
 """Finds the benchmark runs that come from different commits or processors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from raftfast._util.error_messages import listed

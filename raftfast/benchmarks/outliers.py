@@ -4,8 +4,6 @@ A *round* is one time that a benchmark tool reports. A *side* is one of the comp
 `Elections` holds any measured times, which here are the rounds of one benchmark on one side.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from statistics import median_high

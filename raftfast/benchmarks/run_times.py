@@ -6,8 +6,6 @@ best run exceeds the third-best run of the other side by a tolerance. With three
 third-best run is the worst. With more runs, it approaches the best run, which sharpens the test.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from statistics import median

@@ -1,11 +1,10 @@
 """What the runs and rounds of a benchmark show: their kind, their metrics and their failures."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
+lazy from scipy.stats import fisher_exact
 
 from raftfast._util.error_messages import Origin
 from raftfast._util.wording import fitting_unit, joined
@@ -256,8 +255,6 @@ def fails_more_often(side: Elections, other: Elections) -> bool:
 
 
 def p_of_failures(*sides: Elections) -> float:
-    from scipy.stats import fisher_exact
-
     table = [failed_rounds(side) for side in sides]
     return float(fisher_exact(table).pvalue)
 

@@ -1,7 +1,5 @@
 """Converts a result for measured elections to its subclass for benchmarks."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from typing import Any
 

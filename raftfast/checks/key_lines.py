@@ -1,12 +1,10 @@
 """Finds the line of a TOML file that sets a key. The TOML parser does not report positions."""
 
-from __future__ import annotations
-
 import os
 import re
 import tomllib
 from collections.abc import Collection, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from raftfast._util.error_messages import show
 from raftfast._util.files import read_text
@@ -15,9 +13,7 @@ from raftfast.scenarios.schema import dotted
 from raftfast.scenarios.systems.settings import whole_key
 from raftfast.scenarios.values.user_values import SETTINGS
 from raftfast.statistics.metric import full_metric
-
-if TYPE_CHECKING:
-    from raftfast.scenarios.scenario import Scenario
+lazy from raftfast.scenarios.scenario import Scenario
 
 _SCENARIO = "scenario"
 _MEASURED = "measured"

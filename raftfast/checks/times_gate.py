@@ -1,7 +1,5 @@
 """Matches measured elections with the baseline, and applies their thresholds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import chain

@@ -1,7 +1,5 @@
 """The result of `raftfast.check`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

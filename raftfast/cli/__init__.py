@@ -1,7 +1,5 @@
 """The `raftfast` command. It imports its subcommands on demand and turns errors into exit codes."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 import warnings

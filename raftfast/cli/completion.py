@@ -1,12 +1,12 @@
 """Lets a shell complete the names of files and presets."""
 
-from __future__ import annotations
-
 import glob
 import os
 
 import click
 from click.shell_completion import CompletionItem
+
+lazy from raftfast.scenarios import preset
 
 
 class _FileName(click.types.StringParamType):
@@ -22,8 +22,6 @@ class _FileOrPreset(_FileName):
     def shell_complete(
         self, ctx: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
-        from raftfast.scenarios import preset
-
         presets = [name for name in preset.names() if name.startswith(incomplete)]
         if not presets:
             return super().shell_complete(ctx, param, incomplete)

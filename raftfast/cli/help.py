@@ -1,7 +1,5 @@
 """The help of a command: `-h` fits a screen, and `--help` has all options under headings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Writes warnings and advice to stderr."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable
 

@@ -1,12 +1,11 @@
 """Parsers for option values that have units, and for the names of output files."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
+lazy from decimal import Decimal, InvalidOperation
 
 import click
 
@@ -23,6 +22,9 @@ from raftfast._util.units import (
     with_common_unit,
 )
 from raftfast.errors import InputError
+lazy from raftfast._util.error_messages import Origin
+lazy from raftfast.scenarios.loading.layers import from_overrides
+lazy from raftfast.scenarios.values.distributions import parse as parse_distribution
 
 _DURATION_S_MAX = 1e9
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
@@ -59,8 +61,6 @@ def integer_parser(low: int, high: int) -> Callable[[str], int]:
     """Return a parser for an integer from `low` to `high`. It also accepts 1e6 and 10k."""
 
     def convert(text: str) -> int:
-        from decimal import Decimal, InvalidOperation
-
         text = str(text)  # Defaults are numbers.
         if problem := ambiguous(text):
             raise click.BadParameter(f"{text!r} {problem}")
@@ -152,10 +152,6 @@ def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
             has_suffix = Path(text).suffix[1:].isalpha() and ".." not in Path(text).name
             if not (has_suffix or os.path.isfile(text)):
                 raise
-    from raftfast._util.error_messages import Origin
-    from raftfast.scenarios.loading.layers import from_overrides
-    from raftfast.scenarios.values.distributions import parse as parse_distribution
-
     try:
         table: Any = {"samples": text}
         if is_distribution:

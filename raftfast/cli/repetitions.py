@@ -1,13 +1,12 @@
 """Ensures that no value of a repeated option is silently dropped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 import click
 
 from raftfast.errors import InputError
+lazy from raftfast.scenarios.systems.settings import whole_key
 from .invocation import CHECKED_EACH, option_values
 
 _SUBJECTS = ("against", "fault", "who")
@@ -41,8 +40,6 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
 
 
 def _repeated_keys(overrides: Sequence[str]) -> list[str]:
-    from raftfast.scenarios.systems.settings import whole_key
-
     keys = []
     for text in overrides:
         key = text.partition("=")[0].strip()

@@ -1,7 +1,5 @@
 """Prepares stdout and stderr, so that a closed or full stream loses no result."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -1,7 +1,5 @@
 """Formats each usage error as a single line that says what is wrong and how to fix it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise, zip_longest
@@ -10,6 +8,12 @@ import click
 
 from raftfast._util.command_lines import command_line, quoted
 from raftfast._util.error_messages import closest_match, hint
+lazy from raftfast.comparisons.simulations.strategies import is_strategy
+lazy from raftfast.scenarios import preset
+lazy from raftfast.scenarios.keys.short_keys import resolve_key, short_name
+lazy from raftfast.scenarios.schema import KEYS
+lazy from raftfast.scenarios.systems.settings import known, without_preset
+lazy from .value_hints import can_be_listed, with_dots
 
 _NAME = "raftfast"
 _COMMAND_HINTS = {
@@ -152,9 +156,6 @@ def _suggestion(error: click.NoSuchOption, argv: Sequence[str]) -> str:
 
 def _as_list(override: str, values: str) -> str | None:
     """Return the argument of -L for the key of a suggested -p option, if -L accepts the values."""
-    from raftfast.scenarios.keys.short_keys import short_name
-    from .value_hints import can_be_listed
-
     key, _, placeholder = override.partition("=")
     if placeholder != "VALUE":  # The key takes ranges, whereas the user has listed numbers.
         return f"{key}={placeholder},{placeholder}"
@@ -165,8 +166,6 @@ def _as_list(override: str, values: str) -> str | None:
 
 def _listed_values(option: str, error: click.UsageError, argv: Sequence[str]) -> str | None:
     """Return the value of an option if it is a list such as 3,5,7, and the command has -L."""
-    from .value_hints import with_dots
-
     params = error.ctx.command.params if error.ctx else []
     if not any("-L" in param.opts for param in params):
         return None
@@ -186,8 +185,6 @@ def _rank_with_strategy_options(error: click.UsageError, argv: Sequence[str]) ->
     has_scenario = isinstance(error, click.NoSuchOption) and error.option_name == "--scenario"
     if not has_scenario and "extra argument" not in error.format_message():
         return None
-    from raftfast.comparisons.simulations.strategies import is_strategy
-
     options = [param for param in error.ctx.command.params if isinstance(param, click.Option)]
     options_with_value = {name for option in options if not option.is_flag for name in option.opts}
     words = [_NAME, "rank"]
@@ -205,11 +202,6 @@ def _rank_with_strategy_options(error: click.UsageError, argv: Sequence[str]) ->
 
 def _matching_override(option: str, argv: Sequence[str]) -> str | None:
     """Return KEY=VALUE for the setting or the scenario key that an option's name abbreviates."""
-    from raftfast.scenarios import preset
-    from raftfast.scenarios.keys.short_keys import resolve_key
-    from raftfast.scenarios.schema import KEYS
-    from raftfast.scenarios.systems.settings import known, without_preset
-
     name = option.lstrip("-")
     if name in known():
         words = {preset.full_name(word.removeprefix("--preset=")) for word in argv}

@@ -7,8 +7,6 @@ A *part* is a key for one number of a range or a distribution, such as its low e
 `full_key` expands an abbreviated key, and `whole_key` also expands a real system's setting.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 
@@ -24,6 +22,7 @@ from raftfast.scenarios.loading.layers import OVERRIDE, from_keys, parse_value
 from raftfast.scenarios.loading.resolve import parse_value as parse_key_value
 from raftfast.scenarios.strategies.named_strategies import is_parameter
 from raftfast.scenarios.systems import settings
+lazy from raftfast.sweeps.specs.axes import parse_list
 
 _TIME = r"\d+(?:\.\d+)?(?:[mun]?s)?"
 _RANGE_WITH_DASH = re.compile(rf"({_TIME})[-\u2013]({_TIME})")
@@ -73,8 +72,6 @@ def check_override(text: str, *, takes_lists: bool) -> None:
 
 def can_be_listed(name: str, written: str) -> bool:
     """Return whether -L accepts the key, and each of these values with commas between them."""
-    from raftfast.sweeps.specs.axes import parse_list
-
     try:
         parse_list(f"{name}={written}")
     except InputError:

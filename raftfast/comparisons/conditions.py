@@ -4,14 +4,13 @@ A *condition* is what an operator cannot choose, as in a sweep: the network, the
 cluster, the fault, or a whole preset or file. One condition must never beat another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import reduce
 from typing import Any
 
 from raftfast.scenarios.schema import FORMULA, STRATEGY
+lazy from raftfast.sweeps.analysis.decision.configurations import is_condition
 from .result import Compared
 from .simulations.variants import Variant, key_label_of
 
@@ -34,9 +33,6 @@ def split_by_condition(variants: Variants) -> dict[str, Variants]:
     ]
     if len(differing) < 2 or set(differing).isdisjoint(_STRATEGY_KEYS):
         return {}
-    # This import would slow down a plain comparison.
-    from raftfast.sweeps.analysis.decision.configurations import is_condition
-
     # Bases that are neither presets nor files differ in the key "scenario".
     conditions = [key for key in differing if key == "scenario" or is_condition(key)]
     if not conditions:

@@ -1,7 +1,5 @@
 """Adds the running clusters of the compared scenarios to a comparison."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import replace

@@ -1,20 +1,15 @@
 """Gives verdicts on two running clusters, in the same form as on their trials."""
 
-from __future__ import annotations
-
 import math
-from typing import TYPE_CHECKING
 
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.statistics.differences import ALPHA, UNKNOWN, Difference, critical_z, quotient
 from raftfast.statistics.estimate import is_clearly_below
 from raftfast.statistics.intervals import Z
 from raftfast.statistics.metric import FAILOVERS
+lazy from raftfast.runs.long_run.expectation import Expectation
 from .metric_rows import Comparison
 from .verdicts import direction
-
-if TYPE_CHECKING:
-    from raftfast.runs.long_run.expectation import Expectation
 
 Figure = tuple[float, float, float]
 """A value, and the ends of its 95 % interval."""

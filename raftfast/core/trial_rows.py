@@ -1,7 +1,5 @@
 """Runs many trials on an ensemble, and writes a row of results for each trial."""
 
-from __future__ import annotations
-
 from array import array
 
 from .constants import *

@@ -4,8 +4,6 @@ The build compiles the vector modules again for each instruction set. This modul
 Python: it copies their classes, and gives the copies other functions in place of vectors.py.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from types import FunctionType

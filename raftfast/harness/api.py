@@ -1,7 +1,5 @@
 """`raftfast.measure`: measures the failovers of real Raft clusters on this machine."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Mapping, Sequence

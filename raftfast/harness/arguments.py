@@ -1,7 +1,5 @@
 """Checks the arguments of `raftfast.measure`, and turns them into systems and a method."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import os

@@ -1,7 +1,5 @@
 """The records of what happened in a real cluster: entries, claims of leadership, and episodes."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from enum import StrEnum, auto

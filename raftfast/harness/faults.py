@@ -6,8 +6,6 @@ than a fifth of a failover is therefore widened, and a new leader is watched for
 next pause, because many systems draw new timeouts only in a new term.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import signal

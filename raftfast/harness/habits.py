@@ -1,7 +1,5 @@
 """What the harness has learned about how a system reports the roles of its servers."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from enum import Enum, auto

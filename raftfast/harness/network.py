@@ -1,7 +1,5 @@
 """The network between the servers of a real cluster: plain loopback, or the switch of switch.py."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

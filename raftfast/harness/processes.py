@@ -1,7 +1,5 @@
 """Starts programs in process groups that cannot outlive raftfast."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

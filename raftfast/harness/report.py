@@ -1,9 +1,7 @@
 """The reports of `raftfast measure` on one fault: for one system, and for several variants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -25,10 +23,9 @@ from raftfast.output.reports.run import quantile_table, statistic_rows
 from raftfast.readers.method import LEADER_CHANGED, RESTARTS
 from raftfast.statistics.intervals import PERCENTILES
 from raftfast.statistics.summary import histogram
-
-if TYPE_CHECKING:
-    from raftfast.checks.verdict import Verdict
-    from raftfast.comparisons.result import Compared
+lazy from raftfast.checks.verdict import Verdict
+lazy from raftfast.comparisons.result import Compared
+lazy from raftfast.output.plots.elections import draw_measured
 
 _BARS = 10
 _LOG_DELAY_MS = 100
@@ -162,8 +159,6 @@ class FailoversReport(Report):
         return header, rows
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.elections import draw_measured
-
         sides = {self.measured.name: self.measured.elections}
         return draw_measured(sides, self._headline(), self._about(), made="Measured")
 

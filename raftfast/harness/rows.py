@@ -1,7 +1,5 @@
 """Turns a cluster's history into a row of results. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import math
 
 from raftfast.comparisons.failovers import Failover

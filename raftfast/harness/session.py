@@ -1,7 +1,5 @@
 """Runs the clusters of all variants side by side, and collects their rows."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import threading

@@ -1,7 +1,5 @@
 """The fixed set of faults of `measure --suite`, and the rounds in which they are measured."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The report of `raftfast measure --suite`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -23,6 +21,7 @@ from raftfast.output.reports.document import (
     Table,
 )
 from raftfast.version import VERSION
+lazy from raftfast.output.plots.elections import draw_faults
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult
 
@@ -88,8 +87,6 @@ class FaultSuiteReport(Report):
         return list(rows[0]), [list(row.values()) for row in rows]
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.elections import draw_faults
-
         panels = {
             f"{name}: {fault.status}": [variant.elections for variant in fault.variants]
             for name, fault in self.result.faults.items()

@@ -1,7 +1,5 @@
 """Writes the file of `raftfast measure -o`, which `readers/method.py` recognises."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Judges the variants of a measurement against the first variant. Nothing here does I/O."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ An attempt does not wait for earlier attempts. The first success or `limit_s` en
 a replaced leader stays away until then.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import threading

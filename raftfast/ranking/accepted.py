@@ -4,8 +4,6 @@ A factor scales the timeouts alone. A real setting may come in steps, have limit
 heartbeats as well.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 

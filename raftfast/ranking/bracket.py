@@ -5,8 +5,6 @@ excess and the logarithm of the factor. A rate is noisy, and ticks and lost mess
 Each try therefore aims a little beyond the root, so that both ends of the bracket close in.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass

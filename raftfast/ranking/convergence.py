@@ -9,8 +9,6 @@ in their duration. The search proves nothing: a longer backoff can outlast any w
 trials can miss a rare failure.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields

@@ -1,7 +1,5 @@
 """The strategies of a ranking, and the keys that are searched for each."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

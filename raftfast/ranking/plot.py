@@ -1,7 +1,5 @@
 """The plot of `raftfast rank`: a row for each strategy, with its failover and its interval."""
 
-from __future__ import annotations
-
 from matplotlib.figure import Figure
 
 from raftfast.output.plots.many_sides import Row, draw_many_sides

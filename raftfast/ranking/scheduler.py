@@ -1,7 +1,5 @@
 """Shares the tasks of several computations between the processor cores."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, wait

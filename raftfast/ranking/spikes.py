@@ -4,8 +4,6 @@ A fit uses only the estimate of the rate, because a confirming run for each of i
 take too long. The elections from spikes become rare so quickly that a few coarse steps suffice.
 """
 
-from __future__ import annotations
-
 import math
 
 from raftfast.runs.long_run.evidence import Effort

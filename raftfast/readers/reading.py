@@ -1,7 +1,5 @@
 """The report of what was read from a file and what was left out."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Detects the format of a file from its structure, and returns the contents of the file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath

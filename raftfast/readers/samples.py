@@ -11,8 +11,6 @@ The *baseline* is an earlier measurement with which the file is compared. `wante
 how it was read. `column.at` is the index of the chosen column.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import warnings

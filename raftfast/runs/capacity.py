@@ -1,7 +1,5 @@
 """Decides whether the measurements of a run fit into memory."""
 
-from __future__ import annotations
-
 from raftfast._util import cores, memory
 from raftfast.errors import InputError
 

@@ -1,7 +1,5 @@
 """Writes the columns of all trials to a CSV, npz or Parquet file."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any, BinaryIO

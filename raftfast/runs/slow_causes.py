@@ -1,7 +1,5 @@
 """Finds out why a run is slow, by timing its scenarios with and without each suspected key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Finds the trials whose "stable" leader lacked a quorum for part of its leadership."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Times a few trials of a scenario, to predict how long many trials will take."""
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

@@ -1,7 +1,5 @@
 """Writes a scenario as the options of a command."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftfast._util.toml import inline

@@ -3,21 +3,19 @@
 Like any scenario file, a preset can be based on another preset. It then lists only the differences.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping
 from functools import cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+lazy import tomllib
+lazy from importlib import resources
+lazy from importlib.resources.abc import Traversable
 
 from raftfast._util.arguments import spelled
 from raftfast._util.error_messages import Origin, suggestions
 from raftfast._util.wording import joined
 from raftfast.errors import InputError
-
-if TYPE_CHECKING:
-    from importlib.resources.abc import Traversable
 
 SOURCE_PREFIX = "preset "
 """The source of a preset's layer consists of this prefix followed by the preset's name."""
@@ -82,15 +80,11 @@ class About(NamedTuple):
 
 @cache
 def _folder() -> Traversable:
-    from importlib import resources
-
     return resources.files(__package__)
 
 
 def packaged_toml(name: str) -> dict[str, Any]:
     """Return the tables of a TOML file that is installed in this package."""
-    import tomllib
-
     return tomllib.loads((_folder() / name).read_text(encoding="utf-8"))
 
 
@@ -169,8 +163,6 @@ def load(name: str) -> dict[str, Any]:
     A preset's own [settings] table replaces the inherited table entirely. Raises
     InputError if the name is unknown.
     """
-    import tomllib
-
     tables = tomllib.loads(text(name))
     if "preset" not in tables:
         return tables
@@ -186,8 +178,6 @@ def load(name: str) -> dict[str, Any]:
 @cache
 def base_preset(name: str) -> str | None:
     """Return the name of the preset on which a preset is based, or None."""
-    import tomllib
-
     base: str | None = tomllib.loads(text(name)).get("preset")
     return base
 

@@ -1,18 +1,14 @@
 """`Source`: the arguments that describe a scenario, from a command line or from Python."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from . import preset as presets
 from .faults import builtin
-
-if TYPE_CHECKING:
-    from .description import Description
-    from .scenario import Scenario
+lazy from .description import Description, blaming
+lazy from .scenario import Scenario, to_description
 
 
 @dataclass(frozen=True)
@@ -34,9 +30,6 @@ class Source:
     keys: Mapping[str, Any] = field(default_factory=dict, kw_only=True, hash=False)
 
     def describe(self) -> Description:
-        from .description import Description
-        from .scenario import to_description
-
         path, preset, fault = sort_argument(self.path, self.preset, self.builtin)
         if path is None:
             description = to_description(self.given, preset, fault)
@@ -46,9 +39,6 @@ class Source:
 
     def build(self) -> Scenario:
         """Return the scenario. If no argument changes a given scenario, return that object."""
-        from .description import blaming
-        from .scenario import Scenario
-
         if isinstance(self.given, Scenario) and self == Source(given=self.given):
             return self.given
         with blaming(self.strategy):

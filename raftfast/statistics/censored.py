@@ -3,8 +3,6 @@
 Summarising one sample takes as long as simulating thousands of elections, so a sweep batches them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Columns that have one value in nearly all trials, such as the number of terms."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Corrects p-values for multiple testing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

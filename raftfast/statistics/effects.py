@@ -5,8 +5,6 @@ direction. To avoid underestimating the standard error, this module does not ass
 over points reduces it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

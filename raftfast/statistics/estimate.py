@@ -1,7 +1,5 @@
 """A metric's value with its interval, or the lower bound of a value that is unknown."""
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

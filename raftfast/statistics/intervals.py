@@ -4,8 +4,6 @@ This module is part of every `raftfast run`, so it avoids scipy, which takes lon
 short run takes to finish.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 

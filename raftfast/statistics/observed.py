@@ -5,8 +5,6 @@ the results agree, the statistic is known. Otherwise, the first result is its lo
 assumes nothing about censored trials, so a time limit can hide a value, but cannot change it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ To first order, the error of a statistic is the mean of one *score* per trial, t
 errors of two points are therefore correlated in the same way as their scores.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

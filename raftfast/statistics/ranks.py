@@ -1,7 +1,5 @@
 """The rank test of Wilcoxon, Mann and Whitney."""
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 

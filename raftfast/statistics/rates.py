@@ -6,8 +6,6 @@ bounds are further apart than the usual interval's width, so a few censored tria
 rate.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ Student's t interval is too narrow for rare events. If one event is expected in 
 misses the true mean in 37 % of runs, whereas the score interval misses it in 8 %.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Keeps SQLite databases out of files whose names promise another format, such as CSV."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 

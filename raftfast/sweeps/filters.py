@@ -1,7 +1,5 @@
 """Parses filters on the columns of a sweep's results, and defines the sort order of values."""
 
-from __future__ import annotations
-
 import math
 import operator
 import re

@@ -1,7 +1,5 @@
 """The results of a range of a point's trials."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

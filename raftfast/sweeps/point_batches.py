@@ -7,8 +7,6 @@ Points can differ widely in their running time, so a worker does not rely on the
 batch. It stops when its time is up, and the remaining points are divided into smaller batches.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Asks the judge of running clusters about single points of a sweep. Workers run these methods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import Any

@@ -1,7 +1,5 @@
 """Computes the rows of a sweep's points from their histograms, for many points at once."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Keeps the stalls and crashes of a sweep in its results file, for the sweeps that continue it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path

@@ -8,8 +8,6 @@ look for problems in it. A *subject* is the scenario with the options for these 
 - `draws` is whether the rules may call the strategy to draw some timeouts.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress

@@ -13,8 +13,6 @@ As a result, a cluster with too many elections never gets a shorter timeout, and
 elections never leads to a longer timeout.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Sequence

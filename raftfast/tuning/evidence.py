@@ -1,7 +1,5 @@
 """Finds what a cluster's logs and metrics show about its needless elections."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The places where etcd can be configured, and what each place implies about the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 # The names of etcd's settings.

@@ -1,7 +1,5 @@
 """The scenario file that `tune --save` writes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

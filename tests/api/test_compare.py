@@ -1,7 +1,5 @@
 """`raftfast.compare`: which sides, which pairs, and looks at growing numbers of trials."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -47,5 +47,5 @@ def interpreted(source, **more):
     names = {"array": array, "Any": Any, "sqrt": math.sqrt, "isnan": math.isnan, **more}
     for module in (constants, arrays, functions, vectors):
         names |= vars(module)
-    exec(f"from __future__ import annotations\n{source}", names)
+    exec(source, names)
     return names

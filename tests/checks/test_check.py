@@ -1,7 +1,5 @@
 """`raftfast check`: baselines, reports of changes, and exit codes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What `raftfast check` writes for people, programs, GitHub and JUnit; the files to begin with."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """`raftfast check --measured`: elections that the user measured, against a baseline."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

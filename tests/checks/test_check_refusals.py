@@ -1,7 +1,5 @@
 """What `raftfast check` refuses: one line that names the file, the key, and what is right."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

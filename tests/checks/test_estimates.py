@@ -1,7 +1,5 @@
 """A metric's value and interval by its name, against the summary; and differences by name."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

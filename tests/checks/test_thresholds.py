@@ -1,7 +1,5 @@
 """Thresholds: what they say, what is refused, and when one is breached."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import example, given, strategies as st
 

@@ -1,7 +1,5 @@
 """The command line: help, errors, options, and the commands `trace`, `live` and `info`."""
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import io
@@ -420,7 +418,7 @@ def _live_call(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[Any, .
         calls.append(values)
         return {"violations": 0}
 
-    monkeypatch.setattr("raftfast.runs.live.cluster.live", fake)
+    monkeypatch.setattr("raftfast.cli.commands.live.live", fake)
     assert main(["live", *arguments]) == 0
     return calls[0]
 
@@ -489,6 +487,6 @@ def test_live_elects_a_leader_and_ends_cleanly_at_an_interrupt() -> None:
 def test_live_with_two_leaders_in_a_term_exits_1(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("raftfast.runs.live.cluster.live", lambda *_: {"violations": 2})
+    monkeypatch.setattr("raftfast.cli.commands.live.live", lambda *_: {"violations": 2})
     assert main(["live"]) == 1
     assert capsys.readouterr().err == "raftfast: safety violated; violations: 2\n"

@@ -3,8 +3,6 @@
 The long run: RAFTFAST_TEST_FACTOR=700 pytest tests/cli/test_fuzz_files.py
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """No command destroys a file by accident."""
 
-from __future__ import annotations
-
 import gzip
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The output of numbers, bars, commands and progress."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from typing import Any

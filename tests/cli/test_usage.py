@@ -1,7 +1,5 @@
 """Usage errors, help, -q, and a stdout that fails."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

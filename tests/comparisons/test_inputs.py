@@ -1,7 +1,5 @@
 """`raftfast.compare` takes what the command takes, and gives the same result."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import re

@@ -1,7 +1,5 @@
 """Comparisons of whole runs: which metrics, up to which horizon, with which verdicts."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What strategies cost while leaders stall (`raftfast compare --stalls`)."""
 
-from __future__ import annotations
-
 import ctypes
 import re
 
@@ -88,7 +86,9 @@ def test_every_stored_trade_off_belongs_to_a_known_strategy():
 
 
 def test_a_new_strategy_is_shown_before_its_trade_off_is_stored(monkeypatch):
-    monkeypatch.setattr(strategy_catalog, "costs", lambda: {"here": {"default": (1000, 1)}})
+    monkeypatch.setattr(
+        "raftfast.cli.commands.strategies.costs", lambda: {"here": {"default": (1000, 1)}}
+    )
     assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
 

@@ -1,7 +1,5 @@
 """Verdicts, how many more trials would settle a difference, and the words for it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

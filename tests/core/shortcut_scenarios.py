@@ -1,7 +1,5 @@
 """Random scenarios that reach the edges of the shortcuts. Some of the scenarios are invalid."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The state at the start of a trial: who leads, and in which terms the servers are."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The rows of one cluster, with scripted servers and a clock that only waiting advances."""
 
-from __future__ import annotations
-
 import math
 import queue
 import signal

@@ -1,7 +1,5 @@
 """`compare`, `check` and `measure --check` judge every column, wherever the rows come from."""
 
-from __future__ import annotations
-
 import json
 import math
 import subprocess
@@ -112,7 +110,7 @@ def test_a_faster_build_with_a_defect_fails_and_is_not_called_faster(
     assert raftfast.compare(old, new).pairs[0].rows[0].metric == metric
     assert is_decided([old, new], 0.01)
     assert "faster" not in said("compare", "old.csv", "new.csv")[1]
-    monkeypatch.setattr("raftfast.harness.api.measure", lambda *_, **__: (old, same, new))
+    monkeypatch.setattr("raftfast.cli.commands.measure.measure", lambda *_, **__: (old, same, new))
     for line in ("check --measured new.csv --against old.csv", "measure a b c --check"):
         code, text = said(*line.split())
         assert (code, words in text) == (3, True), text
@@ -256,7 +254,7 @@ def test_a_burst_is_less_evidence_than_scattered_or_lasting_incidents(hit, passe
 def test_the_gate_of_measure_takes_thresholds_and_can_be_strict(monkeypatch):
     old, new = variant("old"), variant("new")
     new = replace(new, failovers=(*new.failovers, Failover(math.inf, failover_ms=math.inf)))
-    monkeypatch.setattr("raftfast.harness.api.measure", lambda *_, **__: (old, new))
+    monkeypatch.setattr("raftfast.cli.commands.measure.measure", lambda *_, **__: (old, new))
     gate = "measure", "a", "b", "--check", "--strict"
     code, text = said(*gate)
     assert (code, "than old, but 1 of 21" in text) == (0, True)

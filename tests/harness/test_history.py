@@ -1,7 +1,5 @@
 """The rows that follow from scripted histories. An entry is "MS KIND [SERVER [TERM]]"."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

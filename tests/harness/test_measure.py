@@ -1,7 +1,5 @@
 """`raftfast measure` with a fake server. No assertion puts an upper limit on a time."""
 
-from __future__ import annotations
-
 import csv
 import json
 import math

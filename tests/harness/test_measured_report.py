@@ -1,7 +1,5 @@
 """The sentences and cells that compare measured elections, for numbers that are known exactly."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Latency, loss and cut links between real sockets and servers."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """System files and the arguments of `measure`, without starting anything."""
 
-from __future__ import annotations
-
 import re
 import sys
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What `compare`, `check` and `history` make of the rows of `measure`."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

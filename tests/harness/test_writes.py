@@ -1,7 +1,5 @@
 """The key `write` of a system file, and the column committed_ms."""
 
-from __future__ import annotations
-
 import math
 import shutil
 import sys

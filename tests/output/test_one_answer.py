@@ -60,7 +60,9 @@ def drawn(monkeypatch):
         return figure
 
     monkeypatch.setattr(comparison, "draw_many_sides", spy_on_rows)
-    monkeypatch.setattr(trade_off, "draw_frontier", spy_on_frontier)
+    for module in ("conditions", "report"):
+        name = f"raftfast.output.reports.compare.{module}.draw_frontier"
+        monkeypatch.setattr(name, spy_on_frontier)
     return sides
 
 

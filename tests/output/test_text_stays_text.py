@@ -1,7 +1,5 @@
 """Names that users chose become no markup, no shell syntax and no command of a workflow."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """The statements of the manual's first pages that their code blocks do not cover."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

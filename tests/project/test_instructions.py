@@ -1,7 +1,5 @@
 """The instruction gate: reading counts, comparing them with the baseline, and skipped checks."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Known times and latencies, written in random forms: each file gives them back, or is refused."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """Results are the same on both backends, for any number of workers and any chunk size."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

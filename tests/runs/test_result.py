@@ -1,7 +1,5 @@
 """`Result`: memory limits, extending a run, and the summary."""
 
-from __future__ import annotations
-
 import os
 from unittest.mock import Mock
 

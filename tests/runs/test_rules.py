@@ -1,7 +1,5 @@
 """Rules as a strategy: mistakes in them, the scenario's timeouts, traces and sweeps."""
 
-from __future__ import annotations
-
 import random
 import re
 import threading

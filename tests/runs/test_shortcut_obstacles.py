@@ -1,7 +1,5 @@
 """A slow run names the setting that turns a shortcut off."""
 
-from __future__ import annotations
-
 from operator import attrgetter
 
 import pytest

@@ -1,7 +1,5 @@
 """The notice of a slow run names only what proved to cost time, and says how to shorten the run."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

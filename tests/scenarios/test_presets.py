@@ -1,7 +1,5 @@
 """Presets behave like their systems, accept real settings, and name what they leave out."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

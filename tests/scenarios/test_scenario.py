@@ -1,7 +1,5 @@
 """Scenario files: defaults, layers, errors, and the conversion back to TOML."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tomllib

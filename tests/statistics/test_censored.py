@@ -1,7 +1,5 @@
 """Summaries of samples with censored trials, against numpy and by simulation."""
 
-from __future__ import annotations
-
 import math
 import pickle
 import tracemalloc

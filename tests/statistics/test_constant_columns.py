@@ -1,7 +1,5 @@
 """Nearly constant columns are counted and stored as if every value had been read."""
 
-from __future__ import annotations
-
 import pickle
 from array import array
 

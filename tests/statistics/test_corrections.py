@@ -1,7 +1,5 @@
 """Corrections for many questions at once, against published values and their definitions."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import scipy.stats

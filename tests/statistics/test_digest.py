@@ -1,7 +1,5 @@
 """The digest follows its definition, covers every value, and does not depend on chunks."""
 
-from __future__ import annotations
-
 import hashlib
 from itertools import pairwise
 

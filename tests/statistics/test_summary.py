@@ -1,7 +1,5 @@
 """Summaries against numpy and scipy, their coverage by simulation, and every degenerate sample."""
 
-from __future__ import annotations
-
 import json
 import math
 from itertools import pairwise

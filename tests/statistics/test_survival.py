@@ -1,7 +1,5 @@
 """The log-rank test, against published values, scipy and simulated pairs."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import scipy.stats

@@ -1,7 +1,5 @@
 """Check files for the tests of `raftfast check`, and the command in this process."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, NamedTuple

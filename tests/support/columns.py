@@ -1,7 +1,5 @@
 """Columns of trials, as an engine would write them, for testing the code that reads them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Runs the command line, in this process or in a subprocess."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import io

@@ -1,7 +1,5 @@
 """Runs the code blocks of a document, by the rules in tests/project/test_docs.py."""
 
-from __future__ import annotations
-
 import code
 import contextlib
 import io

@@ -1,7 +1,5 @@
 """A system file for fake_server.py, and the processes that it leaves behind."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

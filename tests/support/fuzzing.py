@@ -7,8 +7,6 @@ interpreter would take half a second.
         fuzz(tmp_path / "scenario.toml", content, "run", "{}", "-n", "10")
 """
 
-from __future__ import annotations
-
 import atexit
 import functools
 import gc

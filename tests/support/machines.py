@@ -1,7 +1,5 @@
 """Creates instances of the public `Raft` in each role, for its tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftfast.runs.live.machine import (

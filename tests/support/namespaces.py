@@ -1,7 +1,5 @@
 """Skips the tests of latency and cut links on a machine without network namespaces."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

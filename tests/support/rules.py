@@ -1,7 +1,5 @@
 """Rules for the tests: built-in options, proposals of real systems, and random actions."""
 
-from __future__ import annotations
-
 import random
 from contextlib import suppress
 from functools import partial

@@ -5,8 +5,6 @@ lie near its own timers, where the order of events is in doubt. A key gets its v
 so a new key needs an entry here only if its type is new or most of its values are refused.
 """
 
-from __future__ import annotations
-
 import random
 import tempfile
 import types

@@ -1,7 +1,5 @@
 """A small sweep for the tests, and functions that compare its results."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import sys

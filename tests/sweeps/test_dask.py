@@ -1,7 +1,5 @@
 """Sweeps on a Dask cluster: a scheduler and two workers in separate processes, over TCP."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal

@@ -1,7 +1,5 @@
 """The estimate of a sweep's duration, with a formula in place of the clock."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from types import SimpleNamespace
@@ -125,9 +123,7 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
 @pytest.mark.parametrize(("workers", "seconds"), [(1, 4 * 2), (2, 2 * 2), (16, 2)])
 def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
     timed = []
-    monkeypatch.setattr(
-        "raftfast.sweeps.stall_metrics.measure_point", lambda *x, **_: timed.append(x[2])
-    )
+    monkeypatch.setattr(estimate, "measure_point", lambda *x, **_: timed.append(x[2]))
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})

@@ -1,7 +1,5 @@
 """Worker processes of a sweep, when they are stopped."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

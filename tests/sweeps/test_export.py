@@ -1,7 +1,5 @@
 """What `raftfast export` writes: the same cells as the rows, in the format of the file's name."""
 
-from __future__ import annotations
-
 import io
 import json
 

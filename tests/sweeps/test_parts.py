@@ -1,7 +1,5 @@
 """Points that are run in pieces: how many there are, and what is stored of them in the meantime."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

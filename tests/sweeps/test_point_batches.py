@@ -1,7 +1,5 @@
 """Rough stall metrics are computed and stored in batches, which change no result."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest
@@ -22,7 +20,7 @@ STALLS = (1, 100)
 @pytest.fixture(autouse=True)
 def _without_contenders(monkeypatch):
     """Keep the rough values of all points."""
-    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
+    monkeypatch.setattr("raftfast.sweeps.results.measure_contenders", lambda *_: None)
 
 
 @pytest.fixture
@@ -61,7 +59,7 @@ def failures(monkeypatch, clock):
     script_stall_metrics(monkeypatch, value_of)
     # As on Dask, the sweep itself measures all points.
     monkeypatch.setattr("raftfast.sweeps.session.measures_all_points", lambda *_, **__: True)
-    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
+    monkeypatch.setattr("raftfast.sweeps.results.measure_contenders", lambda *_: None)
     return failures
 
 

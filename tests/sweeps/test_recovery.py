@@ -1,7 +1,5 @@
 """A sweep that was interrupted in any way can be continued, with exactly the same results."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import random

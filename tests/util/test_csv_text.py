@@ -1,7 +1,5 @@
 """CSV: what a spreadsheet would take for a formula stays text, and programs can restore it."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

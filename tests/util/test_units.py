@@ -1,7 +1,5 @@
 """Numbers with units, in options and in scenarios."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

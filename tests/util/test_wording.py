@@ -1,7 +1,5 @@
 """Numbers, times and values as they are written in sentences, errors and files."""
 
-from __future__ import annotations
-
 import datetime
 import math
 

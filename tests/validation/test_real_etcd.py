@@ -1,7 +1,5 @@
 """validation/real_etcd.py and real_transfers.py disturb the leader of a real etcd cluster."""
 
-from __future__ import annotations
-
 import csv
 import importlib.util
 import shutil

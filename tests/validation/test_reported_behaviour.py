@@ -1,7 +1,5 @@
 """Behaviour that users of real systems reported, in the issue threads that each test names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Elections with a known distribution, and the error rates of checks and histories on them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from functools import cache

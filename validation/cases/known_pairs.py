@@ -4,8 +4,6 @@ validation/intervals.py draws thousands of each pair, and tests/statistics/test_
 many as a test has time for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cache

@@ -3,8 +3,6 @@
 A `Case` is a scenario with checks; a `Check` has a published number and the allowed deviation.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@
 A wrong cause, a wrong count or harmful advice gives exit code 1.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

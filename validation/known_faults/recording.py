@@ -1,7 +1,5 @@
 """The logs and the true history of a recorded cluster."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -3,8 +3,6 @@
 Exits with 1 if a difference is unexplained. Such a script is shrunk and printed as a scenario file.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -18,8 +18,6 @@ abandon       accepts entries again before that
 A driver omits a repeated "heard" or "unheard". Notes before time 0 describe the initial state.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Decides whether two sets of trials differ, in their means, distributions or winners."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The libraries that have a driver, and how to build and run each driver."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

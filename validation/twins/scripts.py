@@ -1,7 +1,5 @@
 """Generates random scripts of faults, and translates them for raftfast and for the drivers."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace

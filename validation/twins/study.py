@@ -1,7 +1,5 @@
 """Runs a script through a library and through raftfast, and finds the cause of a difference."""
 
-from __future__ import annotations
-
 import time
 import warnings
 from collections.abc import Iterable, Iterator

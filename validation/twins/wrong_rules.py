@@ -5,8 +5,6 @@
 A wrong rule is a changed key of the scenario, or a changed method of the interpreted backend.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """The results of a check that includes benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

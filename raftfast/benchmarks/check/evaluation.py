@@ -7,8 +7,6 @@ Failed rounds are a breach if Fisher's exact test shows a rise. If the baseline 
 in every run or one wholly failed run suffices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

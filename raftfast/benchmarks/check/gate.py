@@ -1,7 +1,5 @@
 """Matches benchmarks with the baseline, and applies their thresholds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from raftfast.benchmarks.outliers import without_outliers

@@ -1,7 +1,5 @@
 """Evaluates the Go packages that did not compile, failed a test or crashed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from raftfast.checks.baselines.baseline import Baseline

@@ -1,7 +1,5 @@
 """The raw values of a benchmark, for the fallback checks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The results of a check for one benchmark."""
 
-from __future__ import annotations
-
 from raftfast._util.wording import time_text
 from raftfast.benchmarks.runs import MEAN, MEDIAN, are_runs, failure_rate, has_few_runs, run_metrics
 from raftfast.benchmarks.subclasses import extended

@@ -1,7 +1,5 @@
 """Tests the rounds in single files like measured elections."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

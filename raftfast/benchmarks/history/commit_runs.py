@@ -1,7 +1,5 @@
 """Merges consecutive runs of the same commit, and maps trends back to the individual files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise

@@ -8,8 +8,6 @@ earlier steps. That needs a link across each earlier change of processor. Withou
 is undecided, and the first time is unknown.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The result of `history` for benchmarks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

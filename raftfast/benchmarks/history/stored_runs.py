@@ -1,7 +1,5 @@
 """Reads the folder in which pytest-benchmark stores its runs, as the versions of a history."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable

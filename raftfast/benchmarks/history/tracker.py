@@ -3,8 +3,6 @@
 A *rerun* is a further file of runs from the same commit as the previous file.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds the steps and drifts in a code benchmark, and gives a verdict on its last version."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

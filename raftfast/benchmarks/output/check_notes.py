@@ -1,7 +1,5 @@
 """The part of a check's report that covers the output of benchmark tools."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 

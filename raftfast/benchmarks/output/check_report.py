@@ -1,7 +1,5 @@
 """The report of a check that includes benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from raftfast._util.wording import counted
@@ -15,6 +13,7 @@ from raftfast.output.reports.check.report import CheckReport
 from raftfast.output.reports.check.verdict import VerdictText
 from raftfast.output.reports.document import Figure
 from .check_notes import benchmark_notes, drawn_runs
+lazy from .plots import draw_runs
 
 
 class BenchmarkVerdictText(VerdictText):
@@ -51,8 +50,6 @@ class BenchmarkCheckReport(CheckReport):
         return self.report.outliers
 
     def figure(self) -> Figure:
-        from .plots import draw_runs
-
         run = self.report
         are_runs = all(part.are_runs for part in run.benchmarks)
         # `draw_runs` shows only times, so it cannot draw a breach of the failure rate.

@@ -1,7 +1,5 @@
 """The reports that compare the output of benchmark tools."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -37,6 +35,7 @@ from raftfast.statistics.metric import Metric
 from .drawn_runs import DrawnRuns
 from .notes import failure_notes, run_count_note
 from .table import BenchmarkRow, benchmark_table
+lazy from .plots import draw_runs
 
 
 def report_on_benchmarks(compared: Compared) -> Report:
@@ -183,8 +182,6 @@ class FoldersReport(ToolsReport):
     """The report for folders of benchmark runs."""
 
     def figure(self) -> Figure:
-        from .plots import draw_runs
-
         paths = self._paths()
         names = dict(zip(self.reports, short_names(list(self.reports)), strict=True))
         benchmarks = []

@@ -1,7 +1,5 @@
 """The input for the plot of benchmark runs. Reports can import it without matplotlib."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The report on a history that includes benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The part of a history's report that covers the output of benchmark tools."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The sentences below a table of benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from raftfast._util.wording import counted

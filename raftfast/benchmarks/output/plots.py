@@ -1,7 +1,5 @@
 """Draws the runs of benchmarks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

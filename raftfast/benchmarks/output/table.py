@@ -1,7 +1,5 @@
 """The table with a row for each benchmark, which `check`, `compare` and `history` share."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

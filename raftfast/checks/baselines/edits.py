@@ -1,7 +1,5 @@
 """Describes the edits of a scenario since a baseline, in terms of the real system's settings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import PurePath

@@ -1,7 +1,5 @@
 """Reads earlier versions of a file from git."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -6,8 +6,6 @@ take turns, so that a throttled processor slows both equally. To exclude other p
 measured in CPU time, unless the system's CPU clock is too coarse.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import statistics

@@ -4,8 +4,6 @@ The trials are far too short for these figures. A baseline stores only their int
 measurements are compared as independent estimates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Fails a scenario whose leader does not last, which its election times cannot show."""
 
-from __future__ import annotations
-
 from raftfast.checks.baselines.record import Reference
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, UNCHECKED, Threshold

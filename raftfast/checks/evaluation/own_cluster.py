@@ -3,8 +3,6 @@
 A *needless* election replaces a leader that has not crashed.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

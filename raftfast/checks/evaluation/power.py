@@ -1,7 +1,5 @@
 """Divides a check's false-alarm rate among its tests, and finds samples that are too small."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The raw values for the fallback checks, in a form that is the same for every kind of input."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace

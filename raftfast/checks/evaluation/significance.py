@@ -7,8 +7,6 @@ matters if the times have a heavy tail, and `python validation/intervals.py rank
 adds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Any, NamedTuple

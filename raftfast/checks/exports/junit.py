@@ -1,7 +1,5 @@
 """Writes check results as JUnit XML for CI systems, with one test case per threshold."""
 
-from __future__ import annotations
-
 import re
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element

@@ -1,7 +1,5 @@
 """Puts the files of a history in order."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Finds the steps and drifts in files of measured elections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise

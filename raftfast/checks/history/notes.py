@@ -1,7 +1,5 @@
 """The notes below the trends of scenarios and of measured elections."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Turns a metric's estimates into trend points, and filters the steps between them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from itertools import pairwise

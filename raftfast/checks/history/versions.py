@@ -1,7 +1,5 @@
 """Loads the versions of a baseline, or of a file of measured times, from git or from files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Chooses the baseline of a generated check, so that saving it replaces no other check's file."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from contextvars import Context

@@ -1,13 +1,13 @@
 """`raftfast history`: how the results of a baseline or of measured runs changed over time."""
 
-from __future__ import annotations
-
 import click
 
 from raftfast.cli.help import LongCommand, heading
 from raftfast.cli.options import column_arguments, column_options, examples, format_option
 from raftfast.cli.output import plot_options, show
 from raftfast.output import formats
+lazy from raftfast.api.history import history
+lazy from raftfast.output.reports.document import named_report
 
 _CHECKS = "raftfast.toml"
 
@@ -58,9 +58,6 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     A step change is a lasting shift that is too large to be sampling error or noise between runs.
     See docs/reference/check-files.md for the details.
     """
-    from raftfast.api.history import history
-    from raftfast.output.reports.document import named_report
-
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
     result = history(*paths, metrics=names, checks=checks, **column_arguments())
     show(named_report(result))

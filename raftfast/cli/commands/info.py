@@ -1,12 +1,11 @@
 """`raftfast info`: the installed version, its backend, and the system."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re
 from pathlib import Path
 from typing import Any
+lazy from importlib import metadata
 
 import click
 
@@ -16,6 +15,7 @@ from raftfast.cli.output import show
 from raftfast.output import formats
 from raftfast.output.reports.document import Item, Listing, Medium, Table
 from raftfast.version import VERSION
+lazy from raftfast import engine
 
 _BUILDERS = {"GCC": rb"GCC: \([^)\0]*\) ([\w.+-]+)", "clang": rb"clang version ([\w.+-]+)"}
 _CYTHON = rb"_cython_(\d+(?:_\w+?)*)\."
@@ -40,10 +40,6 @@ def command() -> None:
 
 
 def _facts() -> dict[str, Any]:
-    from importlib import metadata
-
-    from raftfast import engine
-
     backend = engine.name()
     built = _built_with() if backend == engine.COMPILED else None
     return {
@@ -63,8 +59,6 @@ def _facts() -> dict[str, Any]:
 
 def _built_with() -> str | None:
     """Return the compilers that built the extension, or None if the binary does not name them."""
-    from raftfast import engine
-
     binary = Path(str(engine.load(engine.COMPILED).__file__)).read_bytes()
     tools = []
     for name, pattern in _BUILDERS.items():

@@ -1,7 +1,5 @@
 """`raftfast live`: run the servers of a scenario in real time."""
 
-from __future__ import annotations
-
 import click
 
 from raftfast._util.wording import joined
@@ -16,6 +14,7 @@ from raftfast.cli.scenario_options import (
     strategy_option,
 )
 from raftfast.errors import RunError
+lazy from raftfast.runs.live.cluster import live
 
 PRESETS = ("availsim", "default", "gist-2015", "paper")
 """The presets that can run in real time. They are listed here because loading all presets would
@@ -72,8 +71,6 @@ def command(
     """
     is_default = source == ScenarioSource(overrides=source.overrides)
     scenario = source.load(_DEFAULTS if is_default else None)
-    from raftfast.runs.live.cluster import live
-
     if seed is None:
         seed = scenario.seed
     outcome = live(scenario, duration_s, kill_leader_every_s, click.echo, seed)

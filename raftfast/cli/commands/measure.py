@@ -1,9 +1,7 @@
 """`raftfast measure`: measure the failovers of a real Raft implementation."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -18,10 +16,14 @@ from raftfast.cli.output import plot_options, show
 from raftfast.cli.usage import MEASURE_THEN_CHECK
 from raftfast.errors import InputError
 from raftfast.output.formats import FORMATS
-
-if TYPE_CHECKING:
-    from raftfast.comparisons.failovers import Failovers
-    from raftfast.harness.verdicts import SuiteResult
+lazy from raftfast.api.check import check
+lazy from raftfast.api.compare import compare
+lazy from raftfast.cli.progress import progress_reporter
+lazy from raftfast.comparisons.failovers import Failovers
+lazy from raftfast.harness.api import MeasurementInterrupted, measure
+lazy from raftfast.harness.report import FailoversReport, VariantsReport
+lazy from raftfast.harness.suite_report import FaultSuiteReport
+lazy from raftfast.harness.verdicts import SuiteResult
 
 _FAULTS = (
     "kill",
@@ -231,10 +233,6 @@ def command(
     are compared with the first. No server is left running, even if raftfast is killed. See
     docs/reference/measure.md for the faults.
     """
-    from raftfast.cli.progress import progress_reporter
-    from raftfast.harness.api import MeasurementInterrupted, measure
-    from raftfast.harness.verdicts import SuiteResult
-
     if is_given("band") and len(systems) == 1 and not vary:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
     if (thresholds or strict) and not is_gate:
@@ -274,8 +272,6 @@ def command(
 
 
 def _show_suite(result: SuiteResult, is_gate: bool) -> None:
-    from raftfast.harness.suite_report import FaultSuiteReport
-
     show(FaultSuiteReport(result))
     if result.is_interrupted:
         return
@@ -293,10 +289,6 @@ def _show_fault(
     is_partial: bool,
     check_options: dict[str, Any] | None,
 ) -> None:
-    from raftfast.api.check import check
-    from raftfast.api.compare import compare
-    from raftfast.harness.report import FailoversReport, VariantsReport
-
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))
         return

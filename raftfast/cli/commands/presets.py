@@ -1,9 +1,6 @@
 """`raftfast presets`: the systems that a scenario can start from."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,9 +10,10 @@ from raftfast.cli.output import show
 from raftfast.cli.scenario_options import complete_preset
 from raftfast.output import formats
 from raftfast.output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
-
-if TYPE_CHECKING:
-    from raftfast.scenarios.preset import About
+lazy from raftfast.scenarios import preset
+lazy from raftfast.scenarios.preset import SHORT_NAMES, VALIDATIONS, About
+lazy from raftfast.scenarios.scenario import Scenario
+lazy from raftfast.scenarios.systems import round_trips
 
 _HEADINGS = {
     "systems": "Systems",
@@ -36,8 +34,6 @@ _HEADINGS = {
 @format_option(*formats.FORMATS)
 def command(name: str | None, lists_all: bool) -> None:
     """List the presets, or show the preset NAME with its sources, limitations and TOML text."""
-    from raftfast.scenarios import preset
-
     if name is None:
         presets = {preset_name: preset.describe(preset_name) for preset_name in preset.names()}
         _list(presets, lists_all)
@@ -46,10 +42,6 @@ def command(name: str | None, lists_all: bool) -> None:
 
 
 def _show_preset(name: str) -> None:
-    from raftfast.scenarios import preset
-    from raftfast.scenarios.scenario import Scenario
-    from raftfast.scenarios.systems import round_trips
-
     toml = preset.text(name)
     about = preset.describe(name)
     scenario = Scenario.preset(name)
@@ -96,8 +88,6 @@ def _show_preset(name: str) -> None:
 
 
 def _list(presets: Mapping[str, About], lists_all: bool) -> None:
-    from raftfast.scenarios.preset import SHORT_NAMES, VALIDATIONS
-
     shown = {name: about for name, about in presets.items() if lists_all or not about.newer}
     name_width = max(len(name) for name in shown)
     terminal: list[Item] = []

@@ -1,12 +1,10 @@
 """`raftfast strategies`: the named strategies, and the timers and voting rules of systems."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 import click
+lazy from msgspec.structs import asdict
 
 from raftfast._util.toml import inline, pairs
 from raftfast._util.wording import joined, time
@@ -19,19 +17,19 @@ from raftfast.output.reports.document import (
     Aside,
     CodeText,
     Heading,
+    Item,
     Lines,
     Listing,
     Medium,
     Strong,
     Table,
 )
+lazy from raftfast.comparisons.prices import dominates
+lazy from raftfast.scenarios.strategies import strategy_catalog
+lazy from raftfast.scenarios.strategies.named_strategies import NamedStrategy, all_strategies
+lazy from raftfast.scenarios.strategies.strategy_catalog import CatalogEntry, costs, entries
 
-if TYPE_CHECKING:
-    from raftfast.output.reports.document import Item
-    from raftfast.scenarios.strategies.named_strategies import NamedStrategy
-    from raftfast.scenarios.strategies.strategy_catalog import CatalogEntry
-
-    Named = Mapping[str, NamedStrategy]
+type Named = Mapping[str, NamedStrategy]
 
 _NAME_WIDTH = 21
 _BLANK = Lines([""], indent=0)
@@ -54,9 +52,6 @@ _Description = tuple[str, str, list[tuple[str, str]], str]
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from raftfast.scenarios.strategies.named_strategies import all_strategies
-    from raftfast.scenarios.strategies.strategy_catalog import entries
-
     words = list(all_strategies())
     for entry in entries():
         words.append(entry.key)
@@ -85,10 +80,6 @@ def command(name: str | None, verbose: bool) -> None:
     timeouts.timer, a value such as poll, or both, as in timeouts.timer=poll. The output then shows
     which systems use the rule, and when it does harm.
     """
-    from msgspec.structs import asdict
-
-    from raftfast.scenarios.strategies import strategy_catalog
-
     named, entries = strategy_catalog.find_all(name)
 
     def items(medium: Medium) -> list[Item]:
@@ -195,9 +186,6 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
 
 def _pareto_table() -> list[Item]:
     """Return a table of the rules that are not dominated in any of the simulated networks."""
-    from raftfast.comparisons.prices import dominates
-    from raftfast.scenarios.strategies.strategy_catalog import costs
-
     costs_by_network = costs()
     dominated = set()
     for network in costs_by_network.values():
@@ -227,8 +215,6 @@ def _cost(cost: Sequence[float]) -> str:
 
 def _costs(entry: CatalogEntry) -> str:
     """Return the cost of a strategy in each network, beside the cost of the default."""
-    from raftfast.scenarios.strategies.strategy_catalog import costs
-
     parts = (
         f"{place}: {_cost(cost[entry.name])} (default {_cost(cost['default'])})"
         for place, cost in costs().items()

@@ -1,7 +1,5 @@
 """Suggests a new sweep to a user who tries to change the keys of a stored sweep."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Prints the notes on the points of a sweep before they run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from raftfast.cli.messages import advise_once

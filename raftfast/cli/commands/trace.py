@@ -1,7 +1,5 @@
 """`raftfast trace`: replay one trial, event by event."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 
@@ -16,6 +14,9 @@ from raftfast.cli.output import plot_options, show
 from raftfast.cli.scenario_options import ScenarioSource, scenario_options
 from raftfast.errors import RunError
 from raftfast.output import formats
+lazy from raftfast.output.reports.trace import TraceReport
+lazy from raftfast.runs.problems import as_subjects, assess, warn_before_trials
+lazy from raftfast.runs.traces.trace import trace
 from .run import simulate
 
 _WORST = "worst"
@@ -64,10 +65,6 @@ def command(
     The text and table formats give the same output.
     """
     scenario = source.load()
-    from raftfast.output.reports.trace import TraceReport
-    from raftfast.runs.problems import as_subjects, assess, warn_before_trials
-    from raftfast.runs.traces.trace import trace
-
     subjects = as_subjects({"": scenario})
     warn_before_trials(subjects)
     advise_once(assess(subjects).notes)

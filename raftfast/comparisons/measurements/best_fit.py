@@ -1,7 +1,5 @@
 """Simulates the experiment behind measured times, and finds the scenario that fits them best."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

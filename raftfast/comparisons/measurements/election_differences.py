@@ -1,10 +1,9 @@
 """The difference in one metric between two sets of measured elections."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np
+lazy from scipy import stats
 
 from raftfast.comparisons.elections import (
     CENSORED,
@@ -87,8 +86,6 @@ def _confirm_with_fisher(
     """
     if difference.p >= alpha:
         return difference
-    from scipy import stats
-
     distribution = stats.hypergeom(sum(sizes), sum(hits), sizes[1])
     smaller_tail = float(min(distribution.cdf(hits[1]), distribution.sf(hits[1] - 1)))
     p = min(1.0, 2 * smaller_tail)

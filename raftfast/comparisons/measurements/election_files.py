@@ -3,8 +3,6 @@
 A *series* is a named set of times, such as a group of rows.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -6,8 +6,6 @@ are the medians, or the mean if the times are means themselves, and the rates of
 and leader changes that occurred. All other rows are corrected for the number of all rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

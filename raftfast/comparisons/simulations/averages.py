@@ -1,7 +1,5 @@
 """Averages the differences between the values of a swept key over the groups of points."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,13 +1,11 @@
 """Adds running clusters to a comparison of a sweep's points, averaged over its groups of points."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
 from statistics import fmean
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from msgspec.structs import replace as replace_fields
 
@@ -22,9 +20,7 @@ from raftfast.runs.long_run.own_faults import Faults, choose_faults
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
 from raftfast.sweeps.stalling_clusters import stored_crashes, stored_stalls
-
-if TYPE_CHECKING:
-    from raftfast.sweeps.results import SweepResult
+lazy from raftfast.sweeps.results import SweepResult
 
 _POINTS_MAX = 96
 """More points are sampled, because each running cluster takes a fraction of a second."""

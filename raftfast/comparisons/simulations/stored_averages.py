@@ -5,10 +5,8 @@ Comparing two points' histograms takes milliseconds, which adds up to minutes in
 censored or unsafe, so that the columns have all that an average needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -16,9 +14,7 @@ from raftfast._util.array_types import Bools, Floats, Ints
 from raftfast.statistics.differences import UNKNOWN, Difference, quotient
 from raftfast.sweeps.analysis.decision.cells import Cells
 from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid
-
-if TYPE_CHECKING:
-    from raftfast.sweeps.results import SweepResult
+lazy from raftfast.sweeps.results import SweepResult
 
 
 class _Differences(NamedTuple):

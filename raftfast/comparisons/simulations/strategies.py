@@ -1,7 +1,5 @@
 """Recognises strategies among the arguments of a comparison."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

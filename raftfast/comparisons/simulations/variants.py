@@ -4,8 +4,6 @@ A *base* is a preset, a scenario file or a scenario. Each base is one side, unle
 lists of values make several variants of it.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import os
@@ -28,6 +26,7 @@ from raftfast.scenarios.source import Source
 from raftfast.scenarios.strategies.named_strategies import NAMED_FORMULA, is_rules_only
 from raftfast.sweeps.specs.axes import Axis
 from raftfast.sweeps.storage.database import is_database
+lazy from raftfast.scenarios.strategies.strategy_code import load_strategy
 from .strategies import is_strategy, strategies_to_run
 from .sweep_points import command_line_value, value_label
 
@@ -252,8 +251,6 @@ def _with_value[AnySource: Source](
 
 def _with_strategy[AnySource: Source](source: AnySource, strategy: Any) -> AnySource:
     """Set a strategy. A formula among the keys applies only to sides without other timeouts."""
-    from raftfast.scenarios.strategies.strategy_code import load_strategy
-
     if isinstance(strategy, int | float):
         strategy = str(strategy)  # A constant is a formula, too.
     reference, _ = load_strategy(strategy)

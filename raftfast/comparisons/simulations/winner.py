@@ -1,7 +1,5 @@
 """Tests the best of several scenarios or sweep points directly against each of the others."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 

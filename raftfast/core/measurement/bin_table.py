@@ -1,7 +1,5 @@
 """Loops for `statistics/histograms/` that would be too slow in numpy for large sweeps."""
 
-from __future__ import annotations
-
 from array import array
 
 from ..constants import *

@@ -1,7 +1,5 @@
 """Follows the first entry of a leader's term until it is committed, for STOP_ON_COMMITTED."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import flags, make_packet

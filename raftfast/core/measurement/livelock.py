@@ -1,7 +1,5 @@
 """Recognises a trial whose servers would campaign millions of times without electing a leader."""
 
-from __future__ import annotations
-
 from ..constants import *
 from .availability import Availability
 from .counters import Counters

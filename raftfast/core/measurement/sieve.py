@@ -1,7 +1,5 @@
 """The loop with which `statistics/histograms/exact.py` finds the values near the quantiles."""
 
-from __future__ import annotations
-
 from array import array
 
 from ..primitives.functions import byte, inline, int32, nogil

@@ -1,7 +1,5 @@
 """The trace of one trial, as rows of integers. `runs/traces/events.py` decodes the rows."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import kind_of, payload_of, receiver_of, sender_of

@@ -1,7 +1,5 @@
 """Writes the changes of terms, votes, roles and timers to the trace."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..protocol.timeouts import Timeouts
 from ..world.network import Network

@@ -1,7 +1,5 @@
 """Functions that allocate the simulator's arrays. The build also compiles these functions."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Starts each server's first timer, at the start of a trial or after a crash."""
 
-from __future__ import annotations
-
 from ..config import TimersConfig
 from ..constants import *
 from ..primitives.arrays import integers

@@ -1,7 +1,5 @@
 """Evaluates a timeout formula that `strategies/formulas.py` has compiled into a program."""
 
-from __future__ import annotations
-
 from math import exp, isnan, log, sqrt
 
 from ..config import FormulaConfig

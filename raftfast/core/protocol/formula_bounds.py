@@ -1,7 +1,5 @@
 """Finds the shortest timeout that a formula can return, by interval arithmetic."""
 
-from __future__ import annotations
-
 from math import isnan
 
 from ..config import FormulaConfig

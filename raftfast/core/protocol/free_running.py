@@ -1,7 +1,5 @@
 """Timers that keep running when a follower hears from its leader (hashicorp/raft, Ratis)."""
 
-from __future__ import annotations
-
 from ..config import TimersConfig
 from ..constants import *
 from ..primitives.arrays import integers

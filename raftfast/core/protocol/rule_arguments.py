@@ -1,7 +1,5 @@
 """Describes a server and a message to the user's rules, as the classes of `raftfast.rules`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..constants import *

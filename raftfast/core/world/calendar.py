@@ -1,7 +1,5 @@
 """A calendar queue, which holds the bursts of messages that are too large for queue.py's window."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import bit_length, inline

@@ -1,7 +1,5 @@
 """MongoDB's primary catch-up: a new leader waits for a response from the old leader."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import flags, make_packet

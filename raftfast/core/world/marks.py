@@ -6,8 +6,6 @@ block draws the geometric gaps between its own marks. Like every random number, 
 depends only on the seed, the trial and its key. The next mark after any ordinal costs a few draws.
 """
 
-from __future__ import annotations
-
 from math import log
 
 from ..constants import *

@@ -1,7 +1,5 @@
 """The sides of the partitions in `[[scenario.event]]`."""
 
-from __future__ import annotations
-
 from ..config import EngineConfig
 from ..constants import *
 from ..primitives.arrays import integers

@@ -1,7 +1,5 @@
 """The heartbeats before a trial, from which Dynatune has already tuned the followers."""
 
-from __future__ import annotations
-
 from ..constants import *
 from ..primitives.functions import make_packet, random_key
 from .network import Network

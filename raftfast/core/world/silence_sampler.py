@@ -1,7 +1,5 @@
 """Samples the *silences* of one thin TCP connection, in which it delivers no heartbeat."""
 
-from __future__ import annotations
-
 from array import array
 from math import exp, log
 

@@ -1,7 +1,5 @@
 """The times and durations of slow writes, as marks in time (marks.py)."""
 
-from __future__ import annotations
-
 from ..config import EngineConfig
 from ..constants import *
 from ..primitives.functions import inline, random_key, to_int

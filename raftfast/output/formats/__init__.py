@@ -1,22 +1,17 @@
 """Writes results to stdout. Each module here implements one format, with a function
 `text(report)`."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys
 from collections.abc import Sequence
 from importlib import import_module
-from typing import TYPE_CHECKING
 
 import click
 
 from raftfast._util import prints
 from raftfast._util.printable import without_commands
-
-if TYPE_CHECKING:
-    from raftfast.output.reports.document import Item, Report
+lazy from raftfast.output.reports.document import Item, Listing, Report
 
 _FILES = [name for name in os.listdir(__path__[0]) if name.endswith(".py")]
 _MODULES = sorted(name.removesuffix(".py") for name in _FILES if not name.startswith("_"))
@@ -54,6 +49,4 @@ def _is_for_github() -> bool:
 
 
 def say(items: Sequence[Item]) -> None:
-    from raftfast.output.reports.document import Listing
-
     write(Listing(lambda _: items), FORMATS[0])

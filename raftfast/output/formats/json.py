@@ -1,14 +1,9 @@
 """The json format: strict JSON that uses only ASCII."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
 
 from raftfast.readers.reading import readings
-
-if TYPE_CHECKING:
-    from raftfast.output.reports.document import Report
+lazy from raftfast.output.reports.document import Report
 
 
 def text(report: Report) -> str:

@@ -1,7 +1,5 @@
 """Converts the parts of a report to HTML, for HTML reports and notebooks."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The plots for `raftfast top --per` and `--frontier`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any

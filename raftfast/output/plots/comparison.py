@@ -5,8 +5,6 @@ reference, in a row for each metric. A *group* is the points of a sweep that sha
 other keys. `title` is a plot's main finding, and `facts` is its caption.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

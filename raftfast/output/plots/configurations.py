@@ -1,7 +1,5 @@
 """The plot of a recommendation: a row for each configuration, and a panel for each constraint."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 

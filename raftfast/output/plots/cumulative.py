@@ -1,7 +1,5 @@
 """Plots of cumulative distributions with 95 % bands, for simulated and measured elections."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Axes reuse their title, labels and ticks for whatever the caller writes later. W
 our strings in these places, instead of turning off `parse_math`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

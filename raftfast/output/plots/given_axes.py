@@ -1,7 +1,5 @@
 """Adds a plot to the caller's axes, together with whatever these axes already show."""
 
-from __future__ import annotations
-
 import math
 import re
 import warnings

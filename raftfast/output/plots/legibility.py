@@ -1,7 +1,5 @@
 """Keeps the texts of any plot apart and inside the figure, whatever the data are."""
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections.abc import Iterator, Sequence

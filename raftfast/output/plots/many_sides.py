@@ -1,7 +1,5 @@
 """The plot of a comparison with many sides: a labelled row for each, and the curves of a few."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

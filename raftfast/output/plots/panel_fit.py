@@ -1,7 +1,5 @@
 """Fits a plot and its texts into the caller's panel, without touching the rest of the figure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

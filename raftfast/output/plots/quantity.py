@@ -1,7 +1,5 @@
 """The quantity on the axis of a plot. Reports can import it without matplotlib."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

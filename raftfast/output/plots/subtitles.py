@@ -1,7 +1,5 @@
 """The subtitle of a comparison's or a ranking's plot: what was simulated."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -1,7 +1,5 @@
 """The title, the subtitle and the footnote of a sweep's plot."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

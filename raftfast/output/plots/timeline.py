@@ -7,8 +7,6 @@ A *stretch* is a period in which a server has a role or a *trouble*, such as a p
 `has_given_axes` is true if a Python caller has supplied the axes, and so owns the figure.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

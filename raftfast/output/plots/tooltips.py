@@ -1,7 +1,5 @@
 """Tooltips for the points of a plot. An HTML report shows them on hover and with the arrow keys."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,16 +1,16 @@
 """The sentences on a running cluster that only adds its needless elections to the trials."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
+lazy from raftfast.runs.long_run.causes import find_causes
+lazy from raftfast.runs.long_run.cluster import RunningCluster
+lazy from raftfast.runs.long_run.stalls import faultless_with_stalls, scenario_stall_rates
+lazy from raftfast.scenarios.scenario import Scenario
 from .rates import rate_text
-
-if TYPE_CHECKING:
-    from raftfast.runs.long_run.cluster import RunningCluster
-    from raftfast.scenarios.scenario import Scenario
+lazy from .causes import cause_sentence
+lazy from .confirming_runs import run_caveats
 
 
 class AddedRate(NamedTuple):
@@ -22,12 +22,6 @@ class AddedRate(NamedTuple):
 
 def single_rate(scenario: Scenario, running: RunningCluster) -> AddedRate:
     """State the rate of one run, with its cause and with what its confirming run left open."""
-    # Most runs do not need these imports.
-    from raftfast.runs.long_run.causes import find_causes
-    from raftfast.runs.long_run.stalls import faultless_with_stalls, scenario_stall_rates
-    from .causes import cause_sentence
-    from .confirming_runs import run_caveats
-
     per_month = running.evidence.rate.value
     rate = rate_text(per_month, "needless election")
     cluster = faultless_with_stalls(scenario, running.faults.stalls)

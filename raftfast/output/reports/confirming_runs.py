@@ -1,7 +1,5 @@
 """The sentences on a confirming run."""
 
-from __future__ import annotations
-
 from raftfast._util.arguments import spelled
 from raftfast._util.wording import joined, time
 from raftfast.runs.long_run.rate import ConfirmingRun

@@ -9,8 +9,6 @@ best side instead of the reference. A `Metric` has `over_ms` if it is the rate o
 deadline, and `winner` if it is the rate of that server's wins.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import compress

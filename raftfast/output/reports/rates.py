@@ -1,7 +1,5 @@
 """Formats rates and times in words, such as "3 a day"."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

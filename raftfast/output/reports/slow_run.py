@@ -1,7 +1,5 @@
 """The notice that a run will take long."""
 
-from __future__ import annotations
-
 from raftfast._util.wording import duration
 from raftfast.runs.shortcut_obstacles import Obstacle
 from raftfast.runs.slow_causes import Diagnosis

@@ -8,8 +8,6 @@ Each step is taken only if the earlier steps do not suffice:
 4. The table is split into parts, which repeat the columns that identify a row.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The report of one trial: its events, or a summary of each term."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
 from typing import Any
@@ -9,6 +7,7 @@ from typing import Any
 from raftfast.runs.traces.events import TraceEvent
 from raftfast.runs.traces.timeline import timeline
 from raftfast.runs.traces.trace import Transcript
+lazy from raftfast.output.plots.timeline import draw_timeline
 from .document import Document, Figure, Lines, Medium, Report, Strong, Table
 
 _TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
@@ -52,8 +51,6 @@ class TraceReport(Report):
         return names, [list(map(_cell, astuple(event))) for event in self.transcript.events]
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.timeline import draw_timeline
-
         return draw_timeline(self.transcript)
 
     def files(self) -> Mapping[str, str]:

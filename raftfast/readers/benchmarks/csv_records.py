@@ -1,7 +1,5 @@
 """Splits the CSV of a benchmark tool into records, even after a spreadsheet has saved it."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Sequence

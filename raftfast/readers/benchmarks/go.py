@@ -1,7 +1,5 @@
 """Reads the output of `go test -bench` (golang.org/design/14313-benchmark-format)."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Reads Google Benchmark's JSON and CSV output."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The contents of a benchmark tool's output file, before a metric is chosen."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

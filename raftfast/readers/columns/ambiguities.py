@@ -1,7 +1,5 @@
 """Reports ambiguities in the chosen column: it may be a rate, or differ from the baseline's."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from raftfast._util.command_lines import quoted

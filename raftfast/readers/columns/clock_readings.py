@@ -1,7 +1,5 @@
 """Recognises a column that holds the readings of a clock instead of durations."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

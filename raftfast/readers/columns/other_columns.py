@@ -1,7 +1,5 @@
 """Completes a time from another column, which holds its unit or its fractional part."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import permutations
 from typing import NamedTuple

@@ -23,8 +23,6 @@ A column that fits none of these rules can still be a *suspect*. It is reported,
 file if the times of its marked rows look like those of aborted runs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ A table records what is dropped. Its `left_out` is shown to the user, and its `f
 are later searched for signs of failed elections. `column.at` is the index of the samples' column.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

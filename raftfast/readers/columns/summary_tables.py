@@ -1,7 +1,5 @@
 """Recognises tables whose rows summarise many elections: histograms, percentiles and averages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

@@ -12,8 +12,6 @@ several JSON records each hold a list of times, the lists can be *joined* into o
 `is_setting` and `names_setting` judge only names, by words such as "timeout" or "config".
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Mapping, Sequence

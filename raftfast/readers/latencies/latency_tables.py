@@ -7,8 +7,6 @@ A *place* is a server or a region. `STATISTIC` matches a label such as "mean", a
 `STATISTIC_OR_NAME` a label such as "max", which could also name a place.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The latencies between places, as latencies/latency_tables.py reads them from a file."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Sequence

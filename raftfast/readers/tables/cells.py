@@ -4,8 +4,6 @@ A *heading* names one column, whereas a *title* is a line of text about the whol
 maps the name of each unit of time to its length in ms.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Finds the tables in a JSON document, or in a file with one JSON value on each line."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter, defaultdict

@@ -9,8 +9,6 @@ A *rule* is a line such as |---|. `is_markdown_line` holds for a rule and for a 
 matches a cell for an election without a leader, such as "timeout".
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable

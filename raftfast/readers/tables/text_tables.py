@@ -4,8 +4,6 @@
 although it is not a number.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 import warnings

@@ -1,7 +1,5 @@
 """Reads the XML parts of an .xlsx or .ods file, and finds the size of its sheets."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A benchmark keeps its short name unless another benchmark shares it, for example
 package.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol

@@ -1,7 +1,5 @@
 """The measured times of a group of elections, as every reader returns them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -5,8 +5,6 @@ out/nodes-3.json, out/nodes-5.json                  "nodes-3" and "nodes-5"
 target/criterion/elect/1/new/sample.json            "elect/1"
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Groups the rows of a table by their settings, and detects mixed configurations."""
 
-from __future__ import annotations
-
 import math
 import re
 import warnings

@@ -1,7 +1,5 @@
 """The Kruskal-Wallis test of whether times depend on the cells of another column."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Recognises a pytest-benchmark test whose file has moved or whose root folder has changed."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Protocol, Self

@@ -6,8 +6,6 @@ and does no I/O. Every call takes the current time, and returns what the caller 
 send.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import NamedTuple

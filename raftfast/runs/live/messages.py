@@ -1,7 +1,5 @@
 """Leader-election messages, and functions that validate the values passed in by callers."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ The budget counts predicted *work*, so that the result does not depend on the ma
 series of trials, each with a new cluster.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What the judge has found out about a running cluster. Every command receives this type."""
 
-from __future__ import annotations
-
 import math
 from enum import IntEnum, StrEnum
 from typing import NamedTuple

@@ -7,8 +7,6 @@ An election is *needless* if the old leader has not crashed. Its monthly rate is
 3. the elections of a *confirming run*, which looks for the causes that the estimate can miss.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

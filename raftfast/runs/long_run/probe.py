@@ -4,8 +4,6 @@ Nothing in the cluster is random, apart from the candidates' timeouts and the di
 observations therefore have the same faults and elections, and differ only in their quiet time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, Literal, NamedTuple

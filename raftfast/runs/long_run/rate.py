@@ -1,7 +1,5 @@
 """The monthly rate of needless elections, as the sum of its causes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

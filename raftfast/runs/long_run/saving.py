@@ -3,8 +3,6 @@
 A plain run simulates the clients' writes, which can take a thousand times as long as the stalls.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple

@@ -6,8 +6,6 @@ The cause *returns* with each election that has another reason, such as a crash.
 cluster is the cluster without the cause.
 """
 
-from __future__ import annotations
-
 from statistics import mode
 from typing import NamedTuple
 

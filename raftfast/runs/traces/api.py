@@ -1,7 +1,5 @@
 """`raftfast.trace`: replays one trial."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Literal

@@ -1,7 +1,5 @@
 """Reconstructs the campaigns of a traced trial, with the voters' responses and the outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 

@@ -1,16 +1,12 @@
 """The events of a traced trial, built from the rows of `core/measurement/trace_buffer.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants
-
-if TYPE_CHECKING:
-    from raftfast.runs.rule_caller import RuleCaller
+lazy from raftfast.runs.rule_caller import RuleCaller
 
 _ROLES = {
     constants.ROLE_FOLLOWER: "follower",

@@ -1,7 +1,5 @@
 """Summarises a traced trial, with one entry for each term and each fault."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Converts a trace to the bars, arrows and captions shown in an election plot."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Finds partitions that add up, because an earlier one has not ended."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ lasts for a time from the distribution `for_ms`. Without `for_ms`, only another 
 A fault affects the servers `who`, the links between `from_` and `to`, or a partition's `groups`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

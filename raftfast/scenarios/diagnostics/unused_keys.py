@@ -1,7 +1,5 @@
 """Warns about the keys that a user has set, but that have no effect."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable, Mapping
 

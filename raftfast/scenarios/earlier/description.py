@@ -1,7 +1,5 @@
 """Combines the parts of a scenario by the rules with which an old sweep began."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Restores the values that presets had before they were corrected."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from typing import Any

@@ -1,7 +1,5 @@
 """Compares versions of raftfast."""
 
-from __future__ import annotations
-
 import re
 
 

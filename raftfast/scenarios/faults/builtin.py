@@ -4,23 +4,17 @@ Times are multiples of a unit, scenario.time_unit_ms, so that the scenarios suit
 The docstring of each scenario's function is its description, in which {10} stands for ten units.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from raftfast._util.arguments import spelled
 from raftfast._util.error_messages import Origin, suggestions
 from raftfast._util.units import DAY_MS, MS_MAX
 from raftfast._util.wording import joined
+lazy from raftfast.scenarios.schema import Cluster
 from . import sites
-
-if TYPE_CHECKING:
-    from raftfast.scenarios.schema import (
-        Cluster,  # `raftfast --help` imports this module, and must start quickly.
-    )
 
 Tables = Mapping[str, Any]
 CLUSTER_KEYS = tuple(

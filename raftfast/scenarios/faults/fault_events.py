@@ -1,7 +1,5 @@
 """Validates the [[scenario.event]] tables, and converts them to rows for the engine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,16 +1,11 @@
 """The places of the servers, the place that site-loss takes down, and those needed for a quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import cycle, islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from raftfast.scenarios.schema import (
-        Cluster,  # `raftfast --help` imports this module, and must start quickly.
-    )
-    from raftfast.scenarios.values.user_values import Layer
+lazy from raftfast.scenarios.schema import Cluster
+lazy from raftfast.scenarios.values.user_values import Layer
 
 SITE_LOSS = "site-loss"
 PLACES = "network.places"

@@ -3,8 +3,6 @@
 If the scenario has a single event, the index may be left out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

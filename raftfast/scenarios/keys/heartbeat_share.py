@@ -1,7 +1,5 @@
 """Derives the heartbeat interval from the election timeout, as in "election.low/3"."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The names of keys in headings and on the axes of plots."""
 
-from __future__ import annotations
-
 from .short_keys import short_name
 
 ELECTION_TIMEOUT = "timeouts.election_ms"

@@ -3,8 +3,6 @@
 A number without a unit is in the key's own unit, which is milliseconds for times.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ given, the range keeps its ratio. If only one of the other parts is given, the r
 end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

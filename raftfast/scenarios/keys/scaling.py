@@ -1,7 +1,5 @@
 """Applies timeouts.scale to the times that determine when a leader is presumed dead."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from raftfast._util.units import MS_MAX

@@ -4,8 +4,6 @@ The hash notices edits to rarely taken branches. All else that a strategy depend
 and environment variables, is left to the sample of trials in `sweeps.stored_code`.
 """
 
-from __future__ import annotations
-
 import ast
 import dis
 import hashlib

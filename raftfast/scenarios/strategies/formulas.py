@@ -3,8 +3,6 @@
 A formula is only parsed with `ast`. Python never executes it.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 import re

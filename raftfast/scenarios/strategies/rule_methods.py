@@ -1,7 +1,5 @@
 """Finds mistakes in a user's rules that would otherwise disable them silently."""
 
-from __future__ import annotations
-
 import ast
 import difflib
 import inspect

@@ -1,7 +1,5 @@
 """The catalogue of timeout and voting strategies, which is read from `strategies.toml`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

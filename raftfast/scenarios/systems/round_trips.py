@@ -4,8 +4,6 @@ round_trips.toml lists each system's limits, with their reasons and sources. A c
 check-quorum has one more limit: if the round trip reaches it, new leaders step down.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import cache

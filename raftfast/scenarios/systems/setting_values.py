@@ -1,7 +1,5 @@
 """Derives a scenario's keys from the values of a system's settings, and checks their limits."""
 
-from __future__ import annotations
-
 import math
 import operator
 import re

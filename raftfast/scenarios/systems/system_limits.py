@@ -1,7 +1,5 @@
 """The rules of real systems in system_limits.toml, which explains their fields."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from functools import cache

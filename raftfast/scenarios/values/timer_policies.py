@@ -5,8 +5,6 @@
 not random. strategies.toml describes the other policies and names the systems that use them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace

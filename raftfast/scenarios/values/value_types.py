@@ -1,8 +1,5 @@
 """The types of a scenario's values, each with its limits and its description for error messages."""
 
-# Do not add `from __future__ import annotations`, because msgspec would then compile every
-# annotation each time the program starts.
-
 import re
 from collections.abc import Iterable
 from functools import cached_property

@@ -3,8 +3,6 @@
 Only the new value is parsed, which is more than ten times as fast as merging the layers again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Applies the same built-in scenario, with the same times, to all sides of a comparison."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple

@@ -5,8 +5,6 @@ A *refusal* is the text of a rule that a value breaks. The *candidates' range* h
 that servers use while they campaign.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from typing import Any

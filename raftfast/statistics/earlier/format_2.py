@@ -13,8 +13,6 @@ the other bins. Numbers are little-endian. An array stores the lowest bytes of a
 first, then the next bytes, and so on.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 

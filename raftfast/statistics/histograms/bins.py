@@ -1,7 +1,5 @@
 """The bins of a histogram, and the values of one series as a sample."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any, NamedTuple
 

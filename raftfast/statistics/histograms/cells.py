@@ -1,7 +1,5 @@
 """A table that quickly shows whether a value lies near one of some ranges."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Keeps only those values of a long run that its report needs for exact statistics."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The names and order of the statistics in each row of a sweep's results."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from raftfast.statistics import intervals, summary

@@ -34,6 +34,7 @@ from .needless_limit import default_constraints
 from .readings import NoSettingsError, Question
 from .regions import Region, best_bins, safest
 from .selection import default_sort_column, inapplicable_mask, numeric_column, ranked, swept_key
+lazy from .group_rankings import recommend_in_groups, worst_points
 
 if TYPE_CHECKING:
     from .recommendation import SweepRecommendation
@@ -406,8 +407,6 @@ def _recommend(
     result: SweepColumns, query: Query, groups: Sequence[Group], places: Sequence[NDArray[np.intp]]
 ) -> dict[int, dict[str, Any]]:
     """Give each group its recommendation. Return the measured stall metrics, by point."""
-    from .group_rankings import recommend_in_groups  # It loads the simulator.
-
     assert query.question is not None
     measured: dict[int, dict[str, Any]] = {}
     found = recommend_in_groups(result, query.question, places, query.count)
@@ -685,8 +684,6 @@ def _frontiers(
     column. Points with a missing value, and points whose trials are all censored, are omitted. If
     conditions vary, a group's points are first reduced to the worst point of each configuration.
     """
-    from .group_rankings import worst_points
-
     assert query.frontier is not None
     by, second = query.by, query.frontier
     finished = result["point"]

@@ -1,7 +1,5 @@
 """Puts the values of a sampled key into bins with round edges, so that it behaves like an axis."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

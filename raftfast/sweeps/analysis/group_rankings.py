@@ -5,8 +5,6 @@ by its *worst point*, which is the point of the condition in which its result is
 the index of a finished point in the columns of the results.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple

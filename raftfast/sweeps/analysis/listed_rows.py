@@ -5,8 +5,6 @@ listed. Such a key changes the best configuration's result by at most 10 %, over
 in every condition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The limit on needless elections that every answer about a sweep with stalls respects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from raftfast.runs.long_run.limit import NEEDLESS_MAX

@@ -5,8 +5,6 @@ such as the fault. A *point* is one configuration in one condition. A *censored*
 its time limit. The *stall metrics* come from running clusters, which are measured later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

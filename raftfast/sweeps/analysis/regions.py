@@ -3,8 +3,6 @@
 The single best point of a sample says little, because it may owe its result to the other keys.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Selects points of a sweep, and arranges a result column in the shape of the sweep's grid."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import compress

@@ -5,8 +5,6 @@ Their rows are computed again from the histograms. No release stores a restricte
 the mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

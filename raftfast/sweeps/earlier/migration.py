@@ -6,8 +6,6 @@ A new measurement requires no change here, because older files get empty columns
 For any other change, add a function like `_from_format_2`.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import struct
 from array import array

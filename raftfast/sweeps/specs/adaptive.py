@@ -1,7 +1,5 @@
 """The [adaptive] table, which adds trials to a point until a metric is precise enough."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 
@@ -10,6 +8,8 @@ from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.schema import check_value
 from raftfast.scenarios.simulated import Simulated
 from raftfast.statistics.metric import single_metric
+lazy from raftfast.statistics.histograms.rows import METRICS, RATES
+lazy from raftfast.statistics.uncensored import WITH_INTERVAL
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -89,8 +89,5 @@ class Adaptive:
 
 
 def metrics() -> list[str]:
-    from raftfast.statistics.histograms.rows import METRICS, RATES
-    from raftfast.statistics.uncensored import WITH_INTERVAL
-
     named = [f"{metric}.{statistic}" for metric in METRICS for statistic in WITH_INTERVAL]
     return named + [f"rate.{name}" for name in RATES]

@@ -1,7 +1,5 @@
 """Reads the data files that a sweep refers to, and stores and hashes their contents."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from contextlib import suppress

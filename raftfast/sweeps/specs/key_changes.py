@@ -1,7 +1,5 @@
 """Lists the differences between two identities, for messages about sweeps and baselines."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Mapping

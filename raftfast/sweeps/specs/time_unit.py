@@ -1,7 +1,5 @@
 """Chooses the unit of time with which all points of a sweep get the same built-in scenario."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

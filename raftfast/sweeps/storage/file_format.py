@@ -1,7 +1,5 @@
 """Checks that an SQLite database is a results file in a supported format."""
 
-from __future__ import annotations
-
 import sqlite3
 
 from raftfast.errors import InputError

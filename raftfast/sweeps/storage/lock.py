@@ -1,11 +1,11 @@
 """Keeps two sweeps from writing to the same results file."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time
 from contextlib import suppress
+lazy import fcntl
+lazy import msvcrt
 
 from raftfast.errors import InputError, RunError
 
@@ -82,13 +82,9 @@ class Lock:
 
 def _lock(file: int) -> None:
     """Lock an open file until it is closed. Raises BlockingIOError if it is locked already."""
-    try:
-        import fcntl
-    except ImportError:
-        import msvcrt
-
+    if sys.platform == "win32":
         try:
-            msvcrt.locking(file, msvcrt.LK_NBLCK, 1)  # type: ignore[attr-defined]
+            msvcrt.locking(file, msvcrt.LK_NBLCK, 1)
         except PermissionError:
             raise BlockingIOError from None
     else:

@@ -1,7 +1,5 @@
 """The tables of a results file, and the checksums of their rows."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Sequence
 from contextlib import closing

@@ -6,8 +6,6 @@ precise values that the sweep has stored, and all other points have *rough* valu
 sample.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What a results file says about its sweep, apart from the rows. Analysis and reports ask here."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any

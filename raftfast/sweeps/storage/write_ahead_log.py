@@ -1,7 +1,5 @@
 """The write-ahead log of a results file, which lets other programs read while a sweep writes."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import warnings

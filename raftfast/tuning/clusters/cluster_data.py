@@ -1,7 +1,5 @@
 """The facts about a running cluster. None always means that a value is unknown, never zero."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Gives each file of a cluster a short label, which can stand for the member that wrote it."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterable

@@ -10,8 +10,6 @@ A leader that is deposed at once is a *brief* leader, and does not end an outage
 "At once" means within one election timeout, or within 1 s.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import defaultdict

@@ -4,8 +4,6 @@ A member is down from a logged exit until its next start. A power failure leaves
 the members then start without finding a leader, which does not happen in a rolling restart.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import Counter

@@ -1,7 +1,5 @@
 """Finds the members that a leader still cannot reach when its log ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

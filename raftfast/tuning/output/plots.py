@@ -1,7 +1,5 @@
 """The plots of `raftfast tune`: the options, or a timeline of events if the rates are unknown."""
 
-from __future__ import annotations
-
 from matplotlib.dates import ConciseDateFormatter
 from matplotlib.figure import Figure
 

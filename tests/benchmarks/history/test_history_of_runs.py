@@ -1,7 +1,5 @@
 """Versions and steps in a history of benchmark runs, and their agreement with `check`."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """The history of a baseline is its true history, whatever the user's settings and folder."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

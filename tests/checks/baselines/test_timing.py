@@ -1,7 +1,5 @@
 """`check` times the simulator only if something uses the time."""
 
-from __future__ import annotations
-
 import json
 import math
 import weakref

@@ -1,7 +1,5 @@
 """The numbers and sentences of `raftfast history`, for trends that are known exactly."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """`raftfast compare`: scenarios, points of a sweep and measured failovers."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """`raftfast presets` and `raftfast strategies` in every format."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """Every option reaches the function behind its command, with the right value and unit."""
 
-from __future__ import annotations
-
 import inspect
 import pkgutil
 import shlex
@@ -16,14 +14,14 @@ from tests.support.checks import LAN
 
 DAYS = 365.25 / 12
 STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"
-TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
-COMPARE, RANK = "api.compare.compare", "ranking.api.rank"
+TUNE, SWEEP = "cli.commands.tune.tune", "sweeps.runner.sweep"
+COMPARE, RANK = "cli.commands.compare.compare", "cli.commands.rank.rank"
 POINTS, TOP = (
-    "comparisons.simulations.sweep_points.compare_points",
+    "cli.commands.compare.compare_points",
     "sweeps.analysis.best_points.Query.__init__",
 )
 READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
-MEASURE = "harness.api.measure"
+MEASURE = "cli.commands.measure.measure"
 
 
 class ReachedError(Exception):
@@ -130,7 +128,7 @@ CALLS = [
     (TOP, "top r.db --by a -n 4 --smallest -c 'b, c' --where d --per 'e, f' --frontier g",
      {"by": "a", "count": 4, "largest": False, "more": ["b", "c"], "where": ("d",),
       "per": ["e", "f"], "frontier": "g"}),
-    ("sweeps.analysis.recommender.recommend", "top r.db --over a,b --by c --where d --largest",
+    ("cli.commands.results.recommend", "top r.db --over a,b --by c --where d --largest",
      {"over": ["a", "b"], "by": "c", "where": ("d",), "largest": True}),
     ("cli.commands.results.write_rows",
      "export r.db -o x.JSONL -c 'trials, digest,trials' --where 'trials>0'",

@@ -1,7 +1,5 @@
 """`raftfast run`: its formats, its exit codes, and how it behaves on pipes and terminals."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """What `raftfast sweep` takes: a scenario file to vary, or a results file to resume."""
 
-from __future__ import annotations
-
 import csv
 import json
 from pathlib import Path

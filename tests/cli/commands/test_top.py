@@ -1,7 +1,5 @@
 """The best points of a sweep, as `raftfast sweep` and `raftfast top` show them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

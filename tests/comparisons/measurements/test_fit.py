@@ -1,7 +1,5 @@
 """Measured times against simulated ones: the test, the quantiles, the words, the files."""
 
-from __future__ import annotations
-
 import json
 import math
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """The verdict on measured times that a scenario does not fit."""
 
-from __future__ import annotations
-
 import json
 import math
 import shlex

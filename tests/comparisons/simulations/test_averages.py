@@ -1,7 +1,5 @@
 """What the values of a key change on average over the points of a sweep."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from statistics import fmean

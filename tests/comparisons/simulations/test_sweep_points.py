@@ -1,7 +1,5 @@
 """Comparisons of points of a sweep: groups, pairs, and the precision of stored distributions."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

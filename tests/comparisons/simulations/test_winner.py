@@ -1,7 +1,5 @@
 """The winner of a comparison does not depend on the reference."""
 
-from __future__ import annotations
-
 import re
 from itertools import permutations
 

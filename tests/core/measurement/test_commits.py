@@ -1,7 +1,5 @@
 """`stop.on = "committed"`: when a new leader commits the first entry of its term."""
 
-from __future__ import annotations
-
 import itertools
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The engine's histogram equals a direct count, on both backends."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import pairwise
 

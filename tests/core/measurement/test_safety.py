@@ -1,7 +1,5 @@
 """The safety checks find a broken state machine, name the invariant, and say how to replay it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

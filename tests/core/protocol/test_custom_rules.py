@@ -1,7 +1,5 @@
 """What a user's rules see, and what their actions do."""
 
-from __future__ import annotations
-
 from itertools import pairwise, product
 
 import numpy as np

@@ -3,8 +3,6 @@
 Statistical tests allow four standard errors, with fixed seeds.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -14,8 +14,6 @@ server writes to disk before it sends anything; the events that may restart its 
 core/constants.py explains them; and the message that it sends, to one server or to several.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

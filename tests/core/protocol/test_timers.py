@@ -1,7 +1,5 @@
 """Timer policies, delays and failure detectors have the distributions of the systems they model."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Votes in simulations that the reference model leaves out, where the exact effect is known."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Checks what a guard ensures, for guards whose removal seldom or never changes a result."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftfast import Scenario

@@ -1,7 +1,5 @@
 """Leases that outages cost the clients of a cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Partitions with random sides, and the sides that a trace reports."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from math import comb

@@ -1,7 +1,5 @@
 """The queue of deliveries returns them by time, then in the order in which they were added."""
 
-from __future__ import annotations
-
 import heapq
 import random
 

@@ -1,7 +1,5 @@
 """Keyed random numbers are uniform, and independent for neighbouring keys, ordinals and trials."""
 
-from __future__ import annotations
-
 from functools import cache
 
 import numpy as np

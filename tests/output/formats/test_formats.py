@@ -1,7 +1,5 @@
 """What a report says, in every format. Each is one file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What notebooks need: scenarios by their names, results as tables, pictures, data frames."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from pathlib import Path

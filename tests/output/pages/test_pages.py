@@ -1,7 +1,5 @@
 """`--report`: the pages, as a reader in a browser finds them."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

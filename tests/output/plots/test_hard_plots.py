@@ -72,7 +72,7 @@ def grid(tmp_path_factory):
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
 def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
     figures = []
-    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    monkeypatch.setattr("raftfast.cli.output.write", lambda figure, _: figures.append(figure))
     for i, name in enumerate(FILES.split()):
         times = 10.0 ** (i // 3) * np.random.default_rng(i // 2).uniform(100, 101, 30)
         (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)), "utf-8")
@@ -153,7 +153,7 @@ LAYOUTS = [(kind, 1) for kind in KINDS] + THREE_PANELS
 def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_path, monkeypatch):
     line = KINDS[kind]
     figures = []
-    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    monkeypatch.setattr("raftfast.cli.output.write", lambda figure, _: figures.append(figure))
     parts = {
         "count": count,
         "values": timeouts(count),
@@ -182,7 +182,7 @@ def test_each_kind_of_plot_fits_any_number_of_values(kind, count, panels, tmp_pa
 @pytest.mark.parametrize("count", [3, 40])
 def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path, monkeypatch):
     figures = []
-    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    monkeypatch.setattr("raftfast.cli.output.write", lambda figure, _: figures.append(figure))
     lows = ",".join(str(low) for low in [60, *range(400, 399 + count)])
     line = f"sweep -L election.low={lows} -L latency=1,2 -n 20 -j 1 --y latency --plot p.svg"
     raftfast(*line.split(), cwd=tmp_path)
@@ -195,7 +195,7 @@ def test_a_heat_map_marks_the_configurations_that_do_not_qualify(count, tmp_path
 @pytest.mark.slow
 def test_the_plot_of_a_check_fits_200_breaches(tmp_path, monkeypatch, untimed_checks):
     figures = []
-    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    monkeypatch.setattr("raftfast.cli.output.write", lambda figure, _: figures.append(figure))
     limits = "".join(f'thresholds.p{percent} = "<= +5%"\n' for percent in range(30, 70))
     tables = "".join(f'[[scenario]]\nname = "cluster {i}"\n' for i in range(6))
     (tmp_path / "raftfast.toml").write_text(f"trials = 200\n{limits}{tables}", "utf-8")

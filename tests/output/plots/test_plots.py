@@ -1,7 +1,5 @@
 """`--plot` and the functions that draw: what the pictures show, and that all of it fits."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import sys

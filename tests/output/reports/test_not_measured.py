@@ -1,7 +1,5 @@
 """A running cluster with aten and rare polls is not measured, and the reports say so."""
 
-from __future__ import annotations
-
 import pytest
 
 import raftfast

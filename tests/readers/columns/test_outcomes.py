@@ -1,7 +1,5 @@
 """Which rows are failed elections, which ambiguities only warn, and what --failed-if changes."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

@@ -1,7 +1,5 @@
 """Saved output of ping, and tables of latencies between servers."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any

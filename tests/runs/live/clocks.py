@@ -1,7 +1,5 @@
 """A simulated clock for `live`, a scenario, and functions that read its output."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import Any

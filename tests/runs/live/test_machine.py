@@ -1,7 +1,5 @@
 """The public `Raft` as the author of a Raft library uses it: messages in, messages out."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the public `Raft` refuses: arguments and messages that make no sense, each by its name."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

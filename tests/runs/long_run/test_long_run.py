@@ -1,7 +1,5 @@
 """The measurement of failover and needless elections, against formulas and full simulations."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

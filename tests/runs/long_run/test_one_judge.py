@@ -50,7 +50,7 @@ def test_a_measured_rate_is_stated_even_if_it_is_zero():
 
 def test_a_result_measures_its_cluster_only_when_that_is_needed(monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(cluster, "measure_cluster", None)
+        patch.setattr("raftfast.runs.result.measure_cluster", None)
         result = raftfast.run("etcd-3.4", trials=50, **LOSSY)
         assert repr(result) == repr(pickle.loads(pickle.dumps(result)))
         assert result.to_dict()["expectation"] is None

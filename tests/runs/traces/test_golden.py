@@ -4,8 +4,6 @@ Each file is the output of `raftfast trace` for the scenario of that name below.
 change, rewrite the files with RAFTFAST_REWRITE=1 and review the difference.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """What each server knows during a trace, against what the timeline and the outcome say."""
 
-from __future__ import annotations
-
 import pytest
 
 import raftfast

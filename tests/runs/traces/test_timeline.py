@@ -1,7 +1,5 @@
 """`raftfast trace --plot`: what the timeline of an election shows, and that it is legible."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`raftfast trace --summary` and `--trial worst`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

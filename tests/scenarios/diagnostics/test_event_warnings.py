@@ -1,7 +1,5 @@
 """The warning about partitions that add up."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

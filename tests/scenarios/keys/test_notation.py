@@ -1,7 +1,5 @@
 """LOW..HIGH means the same as the long form, wherever a file takes a range of times."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftfast import InputError, Scenario, Spec

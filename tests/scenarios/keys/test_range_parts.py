@@ -1,7 +1,5 @@
 """The parts of ranges, such as timeouts.election_ms.low, in options, files and sweeps."""
 
-from __future__ import annotations
-
 import csv
 import io
 import itertools

@@ -1,7 +1,5 @@
 """Layers of a scenario: which value wins, what pings and limits derive, and the round trip."""
 
-from __future__ import annotations
-
 import json
 import math
 import pickle

@@ -1,7 +1,5 @@
 """A formula gives the timeouts that Python computes from the same expression."""
 
-from __future__ import annotations
-
 import math
 import random
 import re

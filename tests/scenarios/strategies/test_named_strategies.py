@@ -1,7 +1,5 @@
 """Named strategies: with every preset, in every command, and beside each other."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

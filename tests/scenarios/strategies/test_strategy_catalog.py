@@ -1,7 +1,5 @@
 """Every entry of `raftfast strategies` is valid, changes the results, and can be found."""
 
-from __future__ import annotations
-
 import tomllib
 from itertools import groupby
 from typing import Any

@@ -1,7 +1,5 @@
 """Settings: a system's own names for what its preset lets one set."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Distributions with a max, or with more than two percentiles."""
 
-from __future__ import annotations
-
 import math
 import pickle
 import random

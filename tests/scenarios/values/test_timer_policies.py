@@ -1,7 +1,5 @@
 """Timer policies: their event masks, and their effect on the timer of the public `Raft`."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftfast.core import constants

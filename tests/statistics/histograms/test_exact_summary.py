@@ -1,7 +1,5 @@
 """The summary from histograms and two passes equals the reference from sorted columns."""
 
-from __future__ import annotations
-
 import pickle
 
 import numpy as np

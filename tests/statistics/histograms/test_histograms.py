@@ -1,7 +1,5 @@
 """Histograms of points: their sums, merging, bytes, and what they say, against the samples."""
 
-from __future__ import annotations
-
 import base64
 import json
 import math

@@ -1,7 +1,5 @@
 """[adaptive]: when a point has enough trials, and how the others are reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftfast.sweeps.results import SweepResult

@@ -1,7 +1,5 @@
 """Lists, ranges and zips of a sweep, and the axes that the command line gives."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

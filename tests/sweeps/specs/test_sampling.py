@@ -1,7 +1,5 @@
 """[sample]: values are in their ranges, and a Latin hypercube has one in each part."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

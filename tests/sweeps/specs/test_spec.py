@@ -1,7 +1,5 @@
 """The points of a spec, their order, and their scenarios."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 from pathlib import Path

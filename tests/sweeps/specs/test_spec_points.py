@@ -1,7 +1,5 @@
 """Points that set parts of a value, few keys, or none."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

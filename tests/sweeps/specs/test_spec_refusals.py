@@ -1,7 +1,5 @@
 """The errors of invalid specs: one line with the file, the key, and what is valid."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Stored specs, their fingerprints, and the differences between two specs."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import shutil

@@ -1,7 +1,5 @@
 """The example spec runs, and recommends a configuration that one would deploy."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

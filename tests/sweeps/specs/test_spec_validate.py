@@ -1,7 +1,5 @@
 """`Spec.validate` checks every point before the first one runs."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from pathlib import Path
 from typing import Any

@@ -32,7 +32,7 @@ def write(request, monkeypatch):
 
     script_stall_metrics(monkeypatch, lambda _: 0.5)
     monkeypatch.setattr(point_judge, "stall_values", lambda _: [0.5] * len(STALL_COLUMNS))
-    monkeypatch.setattr("raftfast.sweeps.analysis.recommender.measure_contenders", lambda *_: None)
+    monkeypatch.setattr("raftfast.sweeps.results.measure_contenders", lambda *_: None)
     return sweep
 
 

@@ -3,8 +3,6 @@
 Most mutations are made in SQL, and the checksums are then corrected: a file may be manipulated.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import shutil

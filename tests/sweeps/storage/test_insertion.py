@@ -1,7 +1,5 @@
 """Rows are stored as they were given, however many of them one SQL statement inserts."""
 
-from __future__ import annotations
-
 import math
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """On a network file system, a reader locks the results file. No reader may end a sweep."""
 
-from __future__ import annotations
-
 import sqlite3
 import warnings
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """A results file among several: one sweep writes to it while others read, write or copy it."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import subprocess

@@ -1,7 +1,5 @@
 """The file of a sweep: what it refuses, and use by several programs at once."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Malicious results files: each is refused, or read without any other effect."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

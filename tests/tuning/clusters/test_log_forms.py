@@ -4,8 +4,6 @@ The log is invented, in the form in which etcd writes to a journal: without time
 for the lines of the raft library. Each form must tell the same stalls, elections and days.
 """
 
-from __future__ import annotations
-
 import bz2
 import io
 import json

@@ -1,7 +1,5 @@
 """What counters of etcd tell about stalls and elections, on invented pages of three members."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A log tells the same, whatever else is in its file and however its text was escaped."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ Its data are invented: five days of three members, of which one leads at a time.
 the leader stalls for some 300 ms, and three times for so long that it is replaced.
 """
 
-from __future__ import annotations
-
 import http.server
 import json
 import shutil

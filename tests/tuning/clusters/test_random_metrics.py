@@ -1,7 +1,5 @@
 """Known rates of stalls and elections, under gaps, new labels, second jobs and replaced members."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections import defaultdict

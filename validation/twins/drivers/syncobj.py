@@ -3,8 +3,6 @@
 Reads a job from the standard input (libraries.py), and prints each trial's history (history.py).
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Allows heartbeat skipping even if outsiders campaign, provided that all requests are denied."""
 
-from __future__ import annotations
-
 from ...constants import *
 from ...protocol.leases import Leases
 from .outsiders import Outsiders

@@ -4,8 +4,6 @@ A follower's average gap depends on when each heartbeat arrives. It needs neithe
 the timeouts that the follower draws in between, and those take most of the event loop's time.
 """
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import make_packet, to_float
 from .lost_heartbeats import LostHeartbeats

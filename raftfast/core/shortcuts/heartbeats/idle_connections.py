@@ -1,7 +1,5 @@
 """Allows heartbeat skipping in a network that closes idle connections."""
 
-from __future__ import annotations
-
 from ...constants import *
 from .lost_heartbeats import LostHeartbeats
 

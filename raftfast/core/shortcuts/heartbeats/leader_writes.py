@@ -1,7 +1,5 @@
 """Follows a leader through its slow writes, which send entries and can delay heartbeats."""
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import inline, to_float, to_int
 from ...world.disks import Disks

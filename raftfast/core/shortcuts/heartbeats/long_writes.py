@@ -6,8 +6,6 @@ expire, but delays its responses. If writes block everything, a response can als
 leader.
 """
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import inline
 from .survey import Survey

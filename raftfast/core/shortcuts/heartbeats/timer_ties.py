@@ -7,8 +7,6 @@ strategy can cause this at any time, so no condition could rule it out in advanc
 then repeats the trial without skipping.
 """
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import inline
 from ...protocol.timeouts import Timeouts

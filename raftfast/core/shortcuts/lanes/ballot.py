@@ -1,7 +1,5 @@
 """Vote or pre-vote requests and their responses, for one trial in each lane of a vector."""
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import inline
 from ...primitives.vectors import Ints, Mask, earlier, every, negated, no_lanes, ones, pick

@@ -1,7 +1,5 @@
 """TCP's delivery of a lost message with the next one on its link, for one trial in each lane."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.functions import inline

@@ -1,7 +1,5 @@
 """A vectorised version of protocol/formula.py, with one trial per lane (vectors.py)."""
 
-from __future__ import annotations
-
 from ...config import FormulaConfig
 from ...constants import *
 from ...primitives.arrays import floats

@@ -1,7 +1,5 @@
 """A new leader's heartbeats until every server follows it, or until it commits its first entry."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.functions import inline

@@ -7,8 +7,6 @@ further competitor, and so on. The remaining trials go to rounds.py or to the ev
 lane_config.py determines which scenarios each kind of lanes supports.
 """
 
-from __future__ import annotations
-
 from array import array
 
 from ...config import LaneConfig

@@ -1,7 +1,5 @@
 """TCP's retransmissions (world/connections.py), for one trial in each lane (vectors.py)."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.functions import inline

@@ -1,7 +1,5 @@
 """The voting rules of protocol/raft.py that both kinds of lanes apply, for equal logs."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.functions import inline

@@ -1,7 +1,5 @@
 """The running servers and their timers, for one trial in each lane of a vector (vectors.py)."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.arrays import integers

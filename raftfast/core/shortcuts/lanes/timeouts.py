@@ -1,7 +1,5 @@
 """Draws election timeouts as protocol/timeouts.py does, with one trial per lane (vectors.py)."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.arrays import integers

@@ -1,7 +1,5 @@
 """The measurements of a trial that is computed in rounds. They correspond to counters.py."""
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.arrays import integers
 from ...primitives.functions import inline

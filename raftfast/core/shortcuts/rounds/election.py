@@ -10,8 +10,6 @@ A lane is *unsure* if a server does more than that, or if the order of two simul
 matter. The event loop then runs the whole trial. An event that does not happen has a time of LATE.
 """
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.functions import inline

@@ -1,7 +1,5 @@
 """The requests of one kind and their responses, between all servers in a round."""
 
-from __future__ import annotations
-
 from ...constants import *
 from ...primitives.functions import inline
 from ...primitives.vectors import (

@@ -6,8 +6,6 @@ times as long as a first term does in lanes.py, so rounds get only the trials th
 unsettled.
 """
 
-from __future__ import annotations
-
 from array import array
 
 from ...config import LaneConfig

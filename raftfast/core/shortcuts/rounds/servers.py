@@ -1,7 +1,5 @@
 """The state that servers keep from round to round, for one trial in each lane (vectors.py)."""
 
-from __future__ import annotations
-
 from ...config import LaneConfig
 from ...constants import *
 from ...primitives.arrays import integers

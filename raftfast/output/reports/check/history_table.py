@@ -10,8 +10,6 @@ trend's `fault_changes` are the versions whose fault differs from the previous v
 steps refer to a version by its index. A version's `subject` is the subject line of its commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides whether the steps of a trend leave a lasting change."""
 
-from __future__ import annotations
-
 import math
 
 from raftfast.checks.history.result import Trend

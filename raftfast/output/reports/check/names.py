@@ -1,7 +1,5 @@
 """Names the parts in the report of a check."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from raftfast._util.wording import joined

@@ -1,7 +1,5 @@
 """Formats the values, changes and intervals in the tables of `check` and `history`."""
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

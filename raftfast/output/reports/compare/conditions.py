@@ -1,7 +1,5 @@
 """The report on strategies that were compared within each of several conditions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
@@ -11,6 +9,9 @@ from raftfast.comparisons.result import Compared
 from raftfast.output.reports.document import Document, Figure, Item, Medium, Report, Strong, Topic
 from raftfast.runs.problems import Assessment
 from raftfast.scenarios.systems.problems import Severity
+lazy from raftfast.output.plots.comparison import draw_in_rows
+lazy from raftfast.output.plots.subtitles import with_subtitle
+lazy from raftfast.output.plots.trade_off import draw_frontier
 from .report import ComparisonReport
 
 
@@ -71,9 +72,6 @@ class ConditionsReport(Report):
         return self._rows_figure(title)
 
     def _trade_off_figure(self, title: str) -> Figure:
-        from raftfast.output.plots.subtitles import with_subtitle
-        from raftfast.output.plots.trade_off import draw_frontier
-
         reports = self._reports
         prices = {condition: report.compared.prices for condition, report in reports.items()}
         figure = draw_frontier(prices, title, "repeated crashes", self.compared._label)
@@ -81,8 +79,6 @@ class ConditionsReport(Report):
         return with_subtitle(figure, subtitle)
 
     def _rows_figure(self, title: str) -> Figure:
-        from raftfast.output.plots.comparison import draw_in_rows
-
         reports = self._reports
         are_running = all(report.reports_running_cluster for report in reports.values())
         rankings = [

@@ -6,7 +6,7 @@ import math
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -19,7 +19,7 @@ from raftfast.comparisons.elections import (
     further_column,
 )
 from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
-from raftfast.comparisons.result import can_estimate
+from raftfast.comparisons.result import Compared, can_estimate
 from raftfast.comparisons.verdicts import round_up_trials
 from raftfast.output.plots.quantity import Quantity
 from raftfast.output.reports.document import (
@@ -38,12 +38,11 @@ from raftfast.output.reports.metrics import CORRECTION_NOTE, need_correction_not
 from raftfast.readers.method import Method
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.summary import histogram
-
-if TYPE_CHECKING:
-    from raftfast.checks.result import CheckResult
-    from raftfast.comparisons.metric_rows import Comparison
-    from raftfast.comparisons.result import Compared
-    from raftfast.statistics.quantiles import Sample
+lazy from raftfast.checks.result import CheckResult
+lazy from raftfast.comparisons.metric_rows import Comparison
+lazy from raftfast.output.plots.elections import draw_measured, draw_measured_in_rows
+lazy from raftfast.output.plots.many_sides import MANY_SIDES
+lazy from raftfast.statistics.quantiles import Sample
 
 _BINS = 12
 _OTHER_COLUMNS = 52
@@ -225,9 +224,6 @@ class FilesReport(Report):
         return ["file", *self.others[0].rows[0].cells()], rows
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.elections import draw_measured
-        from raftfast.output.plots.many_sides import MANY_SIDES
-
         sides = {side.name: side.measured for side in self.compared.sides}
         if len(sides) >= MANY_SIDES and not self.are_stalls:
             return self._figure_in_rows(sides)
@@ -235,8 +231,6 @@ class FilesReport(Report):
         return draw_measured(sides, title, self._sizes(), quantity=self.plotted)
 
     def _figure_in_rows(self, sides: dict[str, Elections]) -> Figure:
-        from raftfast.output.plots.elections import draw_measured_in_rows
-
         sizes = sorted(side.size for side in sides.values())
         metrics = self._plotted_metrics(sizes[0])
         means = {name: side.estimate(metrics[0]).value for name, side in sides.items()}

@@ -10,7 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from matplotlib.figure import Figure
 
 from raftfast._util.command_lines import quoted
 from raftfast._util.wording import between, counted, decimals, joined, number, numbers
@@ -19,14 +21,11 @@ from raftfast.output.reports.descriptions import describe
 from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
 from raftfast.readers.reading import readings
 from raftfast.statistics.intervals import trials_for
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
-
-    from raftfast.comparisons.measurements.best_fit import Fit
-    from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
-    from raftfast.comparisons.measurements.misfit import Explanation
-    from raftfast.statistics.differences import Difference
+lazy from raftfast.comparisons.measurements.best_fit import Fit
+lazy from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
+lazy from raftfast.comparisons.measurements.misfit import Explanation
+lazy from raftfast.output.plots.elections import draw_measured
+lazy from raftfast.statistics.differences import Difference
 
 _CELL_WIDTH = 10
 _CSV_HEADER = (
@@ -171,8 +170,6 @@ class FitReport(Report):
         return ("file", *_CSV_HEADER), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.elections import draw_measured
-
         # `overrides` are the keys that make a scenario repeat a file's experiment. If they differ,
         # each file has its own simulated curves.
         is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)

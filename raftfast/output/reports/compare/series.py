@@ -1,7 +1,5 @@
 """The report that compares files with several series of elections, such as groups of rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +19,7 @@ from raftfast.output.reports.document import (
     named_report,
 )
 from raftfast.readers.times.benchmark_times import default_name
+lazy from raftfast.output.plots.checks import draw_changes
 from .elections import FilesReport, Measured, change_cells
 from .fit import ChangesReport, FitReport
 
@@ -76,8 +75,6 @@ class SeriesReport(Report):
         return [*header, "benchmark"], rows
 
     def figure(self) -> Figure:
-        from raftfast.output.plots.checks import draw_changes
-
         paths = self._paths()
         rows = []
         for path in paths:

@@ -1,7 +1,5 @@
 """The tables of a comparison that have a row for each side."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from raftfast.comparisons.metric_rows import Comparison

@@ -1,7 +1,5 @@
 """Words the trade-off between failover and needless elections, as far as tests have shown it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

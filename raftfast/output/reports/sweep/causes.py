@@ -1,7 +1,5 @@
 """The causes of the needless elections that decide a sweep's recommendation."""
 
-from __future__ import annotations
-
 import math
 
 from raftfast.errors import InputError

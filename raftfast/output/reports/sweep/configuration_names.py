@@ -1,7 +1,5 @@
 """Formats the configurations, the conditions and the values of a sweep's recommendation."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Compares the winner of a sweep with the setting that the user has today."""
 
-from __future__ import annotations
-
 import math
 
 from raftfast.comparisons.verdicts import percent, times_as

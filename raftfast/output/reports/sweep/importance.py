@@ -22,9 +22,9 @@ from raftfast.scenarios.strategies.named_strategies import without_formula
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.export import as_text
+lazy from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
 
 if TYPE_CHECKING:
-    from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
     from raftfast.sweeps.analysis.importance import Importance
 
 _HAZARDS = ("network.", "node.", "scenario.writes_per_s")

@@ -5,8 +5,6 @@ leader stalls, so more trials do not improve them. A results file never loads th
 strategy. A command can name that code only as FILE.py or FILE.py:Class (`CODE_FILE`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -7,8 +7,6 @@ An *edge* is the smallest or the largest swept value of a key. It is *open* if t
 configuration lies there, and permitted values beyond it may do better.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import cached_property
 

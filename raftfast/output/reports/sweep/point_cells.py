@@ -1,7 +1,5 @@
 """Formats the keys and the results of a sweep's points for tables and sentences."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the constraints that a configuration may meet or miss only by chance."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

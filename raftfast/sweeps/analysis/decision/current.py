@@ -1,7 +1,5 @@
 """Finds the *current setting* in a sweep: the values that a preset, a file or -p has stated."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 Every array has a row for each configuration and a column for each condition.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

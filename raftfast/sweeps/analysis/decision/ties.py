@@ -3,8 +3,6 @@
 The conditions are tested at a level of 5 %, with Bonferroni's correction.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -9,8 +9,6 @@ The interval stays unpaired if a few trials dominate the differences, if trials 
 points differ in their seeds or numbers of trials, or if several keys are sampled together.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

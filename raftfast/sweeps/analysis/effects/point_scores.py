@@ -1,7 +1,5 @@
 """Gets the individual trials of a few points, from stored samples or by simulating them again."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache, cached_property, partial
 

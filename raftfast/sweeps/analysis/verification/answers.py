@@ -1,7 +1,5 @@
 """Answers the open questions of a search. This is the only part of the search that simulates."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ A *hazard* nearly causes an election at least once a month. The hazards are late
 writes and series of lost heartbeats.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import chain
 from typing import NamedTuple

@@ -5,8 +5,6 @@ it, a configuration is *safer* than another if neither end of its range of timeo
 its heartbeats are no less frequent. This order may reject a configuration, but never accepts one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 

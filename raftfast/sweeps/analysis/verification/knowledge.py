@@ -6,8 +6,6 @@ still have. A cell is *open* if its sample is too small to decide a constraint. 
 needless elections is *inherited* by the riskier configurations (dominance.py).
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from dataclasses import dataclass, field

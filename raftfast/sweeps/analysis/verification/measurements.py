@@ -4,8 +4,6 @@ A stored measurement only saves time. Nothing is stored if the file is read-only
 use. Measurements are repeated if they are damaged, or come from another release or strategy.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterator, Sequence

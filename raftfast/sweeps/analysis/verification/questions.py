@@ -4,8 +4,6 @@ knowledge.py defines the terms. A row has a *verdict* once it has passed in the 
 and wherever another row has failed. The *leaders* are the best rows of the single conditions.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from enum import Enum, auto

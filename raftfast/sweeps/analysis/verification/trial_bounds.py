@@ -6,8 +6,6 @@ leader crash give no bound. A measurement far below its bound lowers the bounds 
 configuration's whole family (dominance.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -4,8 +4,6 @@ The proof is nearly always in the old leader's own log: the first line after its
 it in another role. The behaviour of other members at about that time is not enough.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict

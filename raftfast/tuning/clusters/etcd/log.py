@@ -1,7 +1,5 @@
 """Reads etcd logs in text format (2.3 to 3.4), and in JSON or console format (3.4 to 3.7)."""
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import dataclass, field

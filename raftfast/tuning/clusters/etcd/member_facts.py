@@ -1,7 +1,5 @@
 """Collects each member's time as leader, stalls, disk latency and number of leader losses."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

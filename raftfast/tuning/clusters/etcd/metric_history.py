@@ -5,8 +5,6 @@ be estimated. This requires a history, because single pages do not show whether 
 election happened at the same time.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Infers the timeouts, the pre-vote and the preset of an etcd cluster from its logs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass

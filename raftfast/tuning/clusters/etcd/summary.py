@@ -11,8 +11,6 @@ In a *shutdown*, a majority or every member with a log had stopped. A `Sign` is 
 outage, such as that a member "lacks" a leader at some time. `Spans` merges periods that overlap.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

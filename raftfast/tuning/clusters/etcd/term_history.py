@@ -4,8 +4,6 @@ Each term that a member won counts as a leader change. Members' clocks can diffe
 ordered by term.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict

@@ -4,8 +4,6 @@ Only the winner is certain to log an election, and only a leader's own log shows
 ended.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right, insort
 from collections.abc import Iterator, Sequence

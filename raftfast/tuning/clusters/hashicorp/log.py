@@ -9,8 +9,6 @@ leader that is cut off from the network runs the check on time, so the logged ti
 lease, no matter how long the outage lasts.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -4,8 +4,6 @@ A server can have several files, and a file can have several servers. A server n
 only when it changes its role, and only in logs in text format.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict

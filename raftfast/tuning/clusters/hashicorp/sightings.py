@@ -3,8 +3,6 @@
 A follower names its leader only now and then, so the number of these changes is a lower bound.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from operator import attrgetter

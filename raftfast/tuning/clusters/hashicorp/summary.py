@@ -5,8 +5,6 @@ both the lease and the election timeout. A *stall* is a period in which a leader
 An *outage* is a period without a leader, and `Spans` is a union of periods.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence

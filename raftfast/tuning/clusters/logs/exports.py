@@ -1,7 +1,5 @@
 """Converts log exports, in which a message spans lines or columns, to plain lines."""
 
-from __future__ import annotations
-
 import csv
 import json
 import re

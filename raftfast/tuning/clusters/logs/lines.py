@@ -5,8 +5,6 @@ message. They put these either in front of the message or in JSON fields around 
 can hold many messages.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

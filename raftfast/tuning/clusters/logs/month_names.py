@@ -1,7 +1,5 @@
 """Reads the abbreviated month names that syslog and journalctl write in the local language."""
 
-from __future__ import annotations
-
 # The month names come from the locales of the GNU C library. Languages that number their months
 # need no entry.
 _LANGUAGES = tuple(

@@ -3,8 +3,6 @@
 An exit can be logged by the member, by the Go runtime, by systemd or by the kernel.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import islice, pairwise

@@ -1,7 +1,5 @@
 """Reads the timestamp of a log line, regardless of which program added the timestamp."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Literal, NamedTuple

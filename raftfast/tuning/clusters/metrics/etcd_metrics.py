@@ -1,7 +1,5 @@
 """Reads the metrics of etcd members from their /metrics pages and from Prometheus."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

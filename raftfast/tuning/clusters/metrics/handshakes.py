@@ -5,8 +5,6 @@ The other opens a connection first, and takes two round trips in all, or three w
 with TLS 1.2. The histogram alone often fits several of these numbers, so a ping decides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

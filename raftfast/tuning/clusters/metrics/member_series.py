@@ -1,7 +1,5 @@
 """Merges a member's metric series when its labels change or several jobs scrape it."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Queries a Prometheus server for the stored metrics of an etcd cluster."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import math

@@ -7,8 +7,6 @@ or a heavy tail. The total amount of evidence is ignored, because not every stal
 each kind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ etcd's smoothed round trip begins at 0. While a peer does not answer, etcd recor
 share the lowest bucket, up to 0.1 ms, with the real round trips of a fast link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .etcd_metrics import Cumulative, Page

@@ -1,7 +1,5 @@
 """The parts of the output of `raftfast compare`: cells, marks and sentences."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftfast.comparisons.metric_rows import Comparison

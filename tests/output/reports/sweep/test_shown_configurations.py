@@ -5,7 +5,6 @@ from matplotlib import pyplot
 
 import raftfast
 from raftfast.output.pages.notebook import report
-from raftfast.output.plots import style
 from tests.output.content import assert_says
 from tests.support.command import raftfast as command
 from tests.support.figures import subtitle
@@ -65,7 +64,7 @@ def test_other_sweeps_list_their_best_rows(lows, heartbeats):
 @pytest.mark.parametrize(("metric", "is_other"), [("messages", True), ("p99", False)])
 def test_a_mark_names_the_metric_that_chose_it(metric, is_other, layout, tmp_path, monkeypatch):
     figures = []
-    monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
+    monkeypatch.setattr("raftfast.cli.output.write", lambda figure, _: figures.append(figure))
     line = f"sweep -L election.low=200,400 -L latency=1,2 -n 50 --metrics {metric} {layout}"
     command(*line.split(), "--plot", "p.svg", cwd=tmp_path)
     caption = " ".join(figures[0].get_supxlabel().split())

@@ -39,6 +39,7 @@ from .subjects import point_subject
 _REJECTED_PER_MONTH = 2 * NEEDLESS_MAX
 """Clearly above this rate of needless elections, a point may be measured with fewer stalls."""
 _FURTHER_TRIALS = 16_384
+_CHUNK = 4096  # The results of this many trials stay in the processor's cache.
 
 
 class Stage(IntEnum):
@@ -115,8 +116,10 @@ class PointJudge:
         """Estimate a failover time from many trials. Return the time and its standard error."""
         scenario = self.spec.simulated(point)
         worker = Worker(engine_config(scenario), engine.name())
-        columns, _ = worker.run(scenario.seed, 0, _FURTHER_TRIALS)
-        times_ms = np.maximum(columns[c.COLUMN_ELECTION_MS], 0) / NS_PER_MS
+        times_ms = np.empty(_FURTHER_TRIALS)
+        for first in range(0, _FURTHER_TRIALS, _CHUNK):
+            columns, _ = worker.run(scenario.seed, first, _CHUNK)
+            times_ms[first : first + _CHUNK] = columns[c.COLUMN_ELECTION_MS].clip(0) / NS_PER_MS
         if metric == "failover_p99_ms":
             fraction_error = (0.01 / times_ms.size) ** 0.5
             low_ms, p99_ms = np.quantile(times_ms, [0.99 - fraction_error, 0.99]).tolist()

@@ -47,12 +47,14 @@ class Dominance:
 
     def median_above(self, row: int, is_open: Bools) -> int:
         """Bisect: return the median of the open configurations whose failure would reject `row`."""
-        rows = np.flatnonzero(self.safer(row) & is_open)
-        if not rows.size:
-            return row
-        shortest_ms, _, negative_heartbeat_ms = self._safety[:, rows]
-        by_margin = rows[(shortest_ms + negative_heartbeat_ms).argsort(kind="stable")]
-        return int(by_margin[(rows.size - 1) // 2])
+        is_candidate = self.safer(row) & is_open
+        rows = self._by_margin[is_candidate[self._by_margin]]
+        return int(rows[(rows.size - 1) // 2]) if rows.size else row
+
+    @cached_property
+    def _by_margin(self) -> Ints:
+        shortest_ms, _, negative_heartbeat_ms = self._safety
+        return np.argsort(shortest_ms + negative_heartbeat_ms, kind="stable")
 
     def _among(self, row: int, is_related: Bools) -> Bools:
         # A strategy in Python may use the range of timeouts in any way.

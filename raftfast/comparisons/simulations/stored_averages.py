@@ -55,9 +55,8 @@ class GroupGrid:
 
     def unequal_rows(self, reference: int) -> set[int]:
         """Return, for each value, a row in which its trials differ from the reference's, if any."""
-        (digests,) = self._result.table.columns(["digest"])
-        numbers = self._cells.of(np.unique(digests, return_inverse=True)[1], missing=-1)
-        return set((numbers != numbers[:, [reference]]).argmax(axis=0).tolist())
+        digests = self._cells.of(self._result["digest"], missing=-1)
+        return set((digests != digests[:, [reference]]).argmax(axis=0).tolist())
 
     def averages(self, metric: str, reference: int, rows: Ints) -> list[Difference | None]:
         """Return each value's mean difference over these rows, or None if a value is unknown."""
@@ -70,7 +69,7 @@ class GroupGrid:
 
     def load(self, metrics: Iterable[str]) -> None:
         names = [name for metric in metrics for name in (metric, *self._result.interval_of(metric))]
-        self._result.table.columns(names)  # This takes a single pass over the file.
+        self._result.table.columns([*names, "digest"])  # This takes a single pass over the file.
 
     def _differences(self, metric: str, reference: int, rows: Ints) -> _Differences:
         value, low, high = (array[rows] for array in self._cells.estimates(metric))

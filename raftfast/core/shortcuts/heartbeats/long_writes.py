@@ -33,9 +33,11 @@ class LongWrites:
 
     def make_room(self, leader: int, now: int, period: int) -> bool:
         """Return whether all short writes are harmless, if necessary by tolerating no loss."""
-        if self.deadlines.misses_max > 0 and not self.measure(leader, now, period):
+        has_room = self.measure(leader, now, period)
+        if not has_room and self.deadlines.misses_max > 0:
             self.deadlines.admit_no_loss(0)  # Losses are usually much rarer than short writes.
-        return self.measure(leader, now, period)
+            has_room = self.measure(leader, now, period)
+        return has_room
 
     def measure(self, leader: int, now: int, period: int) -> bool:
         """Set the spare times, and return whether all short writes are harmless."""

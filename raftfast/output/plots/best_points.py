@@ -10,7 +10,6 @@ from matplotlib.figure import Figure
 
 from raftfast._util.array_types import Floats
 from raftfast._util.wording import number, shorten
-from raftfast.comparisons.metrics import is_rate
 from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, PointRow
@@ -22,6 +21,7 @@ from raftfast.sweeps.results import SweepResult
 from .style import (
     COLOURS,
     FAINT,
+    metric_factor,
     metric_name,
     new_panels,
     plain_log_axis,
@@ -138,8 +138,8 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, caption: Caption) ->
         point: other for group in ranking.groups for point, other in group.second_points.items()
     }
     second_places = result["point"].searchsorted([seconds.get(point, point) for point in points])
-    x = result[ranking.by][chosen] * _factor(ranking.by)
-    y = result[ranking.frontier][second_places] * _factor(ranking.frontier)
+    x = result[ranking.by][chosen] * metric_factor(ranking.by)
+    y = result[ranking.frontier][second_places] * metric_factor(ranking.frontier)
     if x.size > len(ranking.rows):
         noun = "configurations" if ranking.has_configurations else "points"
         caption = caption.with_legend(f"grey: nearby dominated {noun}")
@@ -256,12 +256,8 @@ def _free_place(neighbours: Floats, length: float, room_below: float) -> dict[st
     return None
 
 
-def _factor(name: str) -> int:
-    return 100 if is_rate(name) else 1
-
-
 def _numbers(rows: Sequence[PointRow], name: str) -> Floats:
-    return np.array([row.get(name) for row in rows], dtype=np.float64) * _factor(name)
+    return np.array([row.get(name) for row in rows], dtype=np.float64) * metric_factor(name)
 
 
 def _names(keys: Sequence[str]) -> str:
@@ -278,5 +274,7 @@ def _tooltip(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
         f"{short_name(key)} = {value_label(key, row[key])}"
         for key in (*ranking.per, *ranking.settings)
     ]
-    values = [f"{metric_name(name)}: {number(_factor(name) * row[name], 4)}" for name in columns]
+    values = [
+        f"{metric_name(name)}: {number(metric_factor(name) * row[name], 4)}" for name in columns
+    ]
     return "\n".join([*keys, *values])

@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 
 from raftfast._util.wording import counted, number, shorten, shorten_all
 from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
-from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate
+from raftfast.comparisons.metrics import PAIRWISE_METRICS
 from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
 from raftfast.comparisons.simulations.averages import averaged_rows
 from raftfast.runs.result import Result
@@ -29,6 +29,7 @@ from .style import (
     draw_interval,
     limit_x_ticks,
     line_style,
+    metric_factor,
     metric_name,
     new_figure,
     new_grid,
@@ -65,7 +66,7 @@ def draw_differences(
     `dots` are the individual differences behind the averages, each with its row index. `margin` is
     a fraction of the range of the differences.
     """
-    factor = 100.0 if is_rate(metric) else 1.0
+    factor = metric_factor(metric)
     differences = {i: _scaled_difference(row, factor) for i, row in enumerate(rows) if row}
     extent = [0.0]
     for difference in differences.values():

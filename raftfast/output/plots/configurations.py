@@ -23,6 +23,7 @@ from .style import (
     WIDTH_IN,
     has_given_axes,
     limit_x_ticks,
+    metric_factor,
     new_panels,
     plain_log_axis,
     style,
@@ -96,7 +97,7 @@ def draw_configurations(
 
 def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels) -> None:
     rows = list(labels.configurations)
-    values = _factor(recommendation.by) * recommendation.estimates.value[rows]
+    values = metric_factor(recommendation.by) * recommendation.estimates.value[rows]
     ys = np.arange(len(rows))
     alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
     extremes = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
@@ -137,14 +138,16 @@ def _draw_constraint(
     rows = list(labels.configurations)
     column = limit.constraint.column
     worst = [limit.worst(row) for row in rows]
-    value, low, high = (_factor(column) * estimates[rows, worst] for estimates in limit.estimates)
+    value, low, high = (
+        metric_factor(column) * estimates[rows, worst] for estimates in limit.estimates
+    )
     ys = np.arange(len(rows))
     bounds = (
         [limit.constraint.operand]
         if limit.constraint.is_order
         else sorted(limit.constraint.operand)
     )
-    bounds = [_factor(column) * bound for bound in bounds]
+    bounds = [metric_factor(column) * bound for bound in bounds]
     for bound in bounds:
         axes.axvline(bound, color=_LIMIT_COLOUR, lw=1.2)
     alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
@@ -205,10 +208,6 @@ def _explain(axes: Axes, xs: Floats, labels: Labels, what: str) -> None:
 
 def _wrapped(text: str, characters: int) -> str:
     return fill(text, characters, break_long_words=False, break_on_hyphens=False)
-
-
-def _factor(column: str) -> int:
-    return 100 if Metric.of(column).is_share else 1
 
 
 def _axis_label(labels: Labels, column: str) -> str:

@@ -16,6 +16,7 @@ from .style import (
     draw_interval,
     limit_x_ticks,
     line_style,
+    metric_factor,
     metric_name,
     new_figure,
     new_grid,
@@ -167,7 +168,7 @@ def _label_rows(axes: Axes, names: Mapping[Row, str], heading: str) -> None:
 
 
 def _estimates(rows: Sequence[Row], metric: str) -> list[Estimate | None]:
-    factor = 100.0 if Metric.of(metric).is_share else 1.0
+    factor = metric_factor(metric)
     return [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
 
 

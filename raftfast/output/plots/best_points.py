@@ -31,7 +31,7 @@ from .style import (
     with_unit,
 )
 from .sweep_caption import Caption
-from .sweep_columns import Dimension, series_name, value_label
+from .sweep_columns import Dimension, assignment, series_name, value_label
 from .tooltips import explain
 
 _ROWS_MAX = 40
@@ -270,10 +270,7 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
 
 def _tooltip(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
-    keys = [
-        f"{short_name(key)} = {value_label(key, row[key])}"
-        for key in (*ranking.per, *ranking.settings)
-    ]
+    keys = [assignment(key, row[key]) for key in (*ranking.per, *ranking.settings)]
     values = [
         f"{metric_name(name)}: {number(metric_factor(name) * row[name], 4)}" for name in columns
     ]

@@ -8,12 +8,11 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from raftfast._util.wording import joined
-from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.specs.axes import Axis, comparable
 from raftfast.sweeps.specs.spec import Spec
 from .style import WIDTH_IN, add_subtitle, footnote_lines, has_given_axes, new_figure, set_heading
-from .sweep_columns import value_label
+from .sweep_columns import assignment
 
 _FOOTNOTE_LINES = 2
 
@@ -67,8 +66,7 @@ class Caption:
         return figure
 
     def _assignments(self) -> list[str]:
-        values = self.held.items()
-        return [f"{short_name(key)} = {value_label(key, value)}" for key, value in values]
+        return [assignment(key, value) for key, value in self.held.items()]
 
     def _selection(self) -> str:
         conditions = [*self._assignments(), *self.filters]

@@ -4,10 +4,12 @@ With --update, it replaces the table in validation/CONVERGENCE.md.
 """
 
 import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from raftfast import Scenario
-from raftfast.ranking.convergence import FLAPS, NO_LEADER, search
+from raftfast.ranking.convergence import FLAPS, NO_LEADER, OUTCOMES, Judge, JudgedFault, Outcome
 from raftfast.scenarios import preset
 
 PAGE = Path(__file__).with_name("CONVERGENCE.md")
@@ -16,6 +18,35 @@ CONFIRMED = {
     ("gist-2015", "S0 led; nothing fails; nobody writes"),
     ("pysyncobj", "S0 led; S0-S1, S0-S2 and S0-S3 are cut; clients write"),
 }
+
+
+@dataclass(frozen=True)
+class Convergence:
+    """The result of `search`: one finding for each fault, with the smallest faults first."""
+
+    findings: Sequence[JudgedFault]
+    scope: str
+
+    @property
+    def counts(self) -> dict[Outcome, int]:
+        outcomes = [finding.outcome for finding in self.findings]
+        return {name: outcomes.count(name) for name in OUTCOMES}
+
+    def smallest(self, outcome: Outcome) -> JudgedFault | None:
+        return next((finding for finding in self.findings if finding.outcome == outcome), None)
+
+
+def search(scenario: Scenario, numberings: int = 3) -> Convergence:
+    """Judge a cluster under its `Judge.faults`. A fault gets the outcome of its worst numbering."""
+    judge = Judge(scenario)
+    faults, scope = judge.faults(numberings)
+
+    def severity(finding: JudgedFault) -> tuple[int, float]:
+        return OUTCOMES.index(finding.outcome), finding.unavailable
+
+    findings = [max(map(judge, forms), key=severity) for forms in faults]
+    findings.sort(key=lambda finding: (finding.fault.size, -finding.share))
+    return Convergence(findings, scope)
 
 
 def outcome(name: str) -> tuple[str, str]:

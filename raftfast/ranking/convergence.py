@@ -11,7 +11,7 @@ trials can miss a rare failure.
 
 import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import fields
 from functools import cache
 from itertools import combinations, permutations, product
 from typing import Any, Literal, NamedTuple, get_args
@@ -126,35 +126,6 @@ class JudgedFault(NamedTuple):
     unavailable: float
     scenario: Scenario
     keys: Mapping[str, Any]
-
-
-@dataclass(frozen=True)
-class Convergence:
-    """The result of `search`: one finding for each fault, with the smallest faults first."""
-
-    findings: Sequence[JudgedFault]
-    scope: str
-
-    @property
-    def counts(self) -> dict[Outcome, int]:
-        outcomes = [finding.outcome for finding in self.findings]
-        return {name: outcomes.count(name) for name in OUTCOMES}
-
-    def smallest(self, outcome: Outcome) -> JudgedFault | None:
-        return next((finding for finding in self.findings if finding.outcome == outcome), None)
-
-
-def search(scenario: Scenario, numberings: int = 3) -> Convergence:
-    """Judge a cluster under its `Judge.faults`. A fault gets the outcome of its worst numbering."""
-    judge = Judge(scenario)
-    faults, scope = judge.faults(numberings)
-
-    def severity(finding: JudgedFault) -> tuple[int, float]:
-        return OUTCOMES.index(finding.outcome), finding.unavailable
-
-    findings = [max(map(judge, forms), key=severity) for forms in faults]
-    findings.sort(key=lambda finding: (finding.fault.size, -finding.share))
-    return Convergence(findings, scope)
 
 
 class Judge:

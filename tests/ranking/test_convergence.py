@@ -7,9 +7,10 @@ import pytest
 import raftfast
 from raftfast import Scenario
 from raftfast.ranking import convergence
-from raftfast.ranking.convergence import CONVERGES, FLAPS, NO_LEADER, Fault, Judge, search
+from raftfast.ranking.convergence import CONVERGES, FLAPS, NO_LEADER, Fault, Judge
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset
+from validation.convergence import search
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 

@@ -33,11 +33,8 @@ def declared_output(option: str, path: FilePath | None) -> Iterator[None]:
     if path and (other := _option_writing(path, excluding=option)):
         problem = f"is the file given to {other}; must be another file"
         raise InputError(problem, source=os.fspath(path), key=option)
-    token = _outputs.set((*_outputs.get(), (option, path)) if path else _outputs.get())
-    try:
+    with _outputs.set((*_outputs.get(), (option, path)) if path else _outputs.get()):
         yield
-    finally:
-        _outputs.reset(token)
 
 
 def check_writable(path: FilePath, key: str | None = None) -> None:
@@ -78,11 +75,8 @@ def inherited_descriptor(path: FilePath) -> int | None:
 def collected_failures() -> Iterator[list[RaftfastError]]:
     """Yield a list that receives the errors of all `deferring_failure` blocks within this one."""
     failures: list[RaftfastError] = []
-    token = _failures.set(failures)
-    try:
+    with _failures.set(failures):
         yield failures
-    finally:
-        _failures.reset(token)
 
 
 @contextmanager

@@ -127,10 +127,8 @@ class RunningCommand:
     def result(self) -> tuple[bool, str]:
         """Wait for the command, and set `ended_s`. Return whether it succeeded, and its output."""
         with self._output as output:
-            if hasattr(os, "waitid"):  # This leaves the id reserved until `end` has used it.
-                os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
-            else:
-                self._process.wait()
+            # Unlike `wait`, this leaves the id reserved until `end` has used it.
+            os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
             self.ended_s = time.monotonic()
             with self._lock:
                 self._processes.end(self._process)

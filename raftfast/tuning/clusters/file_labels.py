@@ -3,8 +3,9 @@
 import os
 from collections import defaultdict
 from collections.abc import Iterable
-from itertools import takewhile
 from pathlib import PurePath
+
+from raftfast._util.wording import common_prefix_length
 
 
 def file_labels(paths: Iterable[str]) -> dict[str, str]:
@@ -15,8 +16,7 @@ def file_labels(paths: Iterable[str]) -> dict[str, str]:
     labels = {}
     for name, group in namesakes.items():
         folders = [PurePath(path).parent.parts for path in group]
-        levels = zip(*folders, strict=False)
-        shared = sum(1 for _ in takewhile(lambda level: len(set(level)) == 1, levels))
+        shared = common_prefix_length(folders)
         for path, parts in zip(group, folders, strict=True):
             labels[path] = os.path.join(*parts[shared:], name)
     return labels

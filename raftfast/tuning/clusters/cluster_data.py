@@ -15,6 +15,11 @@ FIRST_TERM = 2
 OPENING_S = 120.0
 """A log counts as beginning at its member's start if it shows a start this early, in seconds."""
 HEARTBEAT_MS = 100.0
+HEARTBEATS_MIN = 5
+"""The shortest election timeout that etcd accepts, in heartbeat intervals. A shorter timeout could
+expire because a single heartbeat is lost."""
+HEARTBEATS_ASSUMED = 10
+"""The election timeout to assume, in heartbeat intervals, if the default does not apply."""
 SLOW_SYNC_MS = 1000
 """etcd warns about a sync that takes longer than this."""
 _PERCENTILE_COUNT = 10_000

@@ -7,12 +7,10 @@ from typing import Any
 
 from raftfast.scenarios import preset
 from raftfast.scenarios.scenario import Scenario
+from raftfast.tuning.clusters.cluster_data import HEARTBEATS_ASSUMED, HEARTBEATS_MIN
 from .log import EtcdLog
 
 _ETCD = "etcd-3.5"
-_ASSUMED_INTERVALS = 10
-"""The election timeout, in heartbeat intervals, to assume when the real timeout is unknown and the
-heartbeat interval is not the default."""
 
 
 @dataclass
@@ -63,13 +61,13 @@ class EtcdSettings:
         election_ms = election_ms or self.logged("election_ms", "election timeout (ms)")
         # etcd rejects a timeout below five heartbeat intervals, so one of the two values must be
         # outdated. Treat the timeout as unknown.
-        if election_ms and election_ms < 5 * (heartbeat_ms or 0.0):
+        if election_ms and election_ms < HEARTBEATS_MIN * (heartbeat_ms or 0.0):
             election_ms = None
         return heartbeat_ms, election_ms
 
     def assumed_election_ms(self, heartbeat_ms: float) -> float:
         is_default = heartbeat_ms == self.default_heartbeat_ms
-        return self.default_election_ms if is_default else _ASSUMED_INTERVALS * heartbeat_ms
+        return self.default_election_ms if is_default else HEARTBEATS_ASSUMED * heartbeat_ms
 
     def pre_vote(self, version: str | None) -> bool | None:
         """Return whether the members ask for pre-votes, and note what was inferred or assumed."""

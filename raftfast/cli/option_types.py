@@ -44,9 +44,10 @@ OUTPUT = _OutputFile(dir_okay=False, readable=False)
 """The type of an option that names a file to write. The command rejects that file as an input."""
 
 
-class Format(click.Choice):  # type: ignore[type-arg]
+class Format(click.Choice[str]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        return super().convert("md" if value == "markdown" else value, param, ctx)
+        form = super().convert("md" if value == "markdown" else value, param, ctx)
+        return "table" if form == "text" else form  # Only `raftfast trace` offers "text".
 
 
 def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:

@@ -18,21 +18,18 @@ _MODULES = sorted(name.removesuffix(".py") for name in _FILES if not name.starts
 FORMATS = tuple(dict.fromkeys(["table", "json", "csv", "md", *_MODULES]))
 """The names of all formats. The first is the default."""
 
-_ALIASES = {"text": "table"}
-"""The format aliases that `raftfast trace` accepts."""
-
 
 def text(report: Report, form: str) -> str:
-    return str(import_module(f".{_ALIASES.get(form, form)}", __name__).text(report))
+    return str(import_module(f".{form}", __name__).text(report))
 
 
 def write(report: Report, form: str) -> None:
     written = text(report, form)
     prints.restore()
-    if _ALIASES.get(form, form) != "table":
+    if form != "table":
         use_utf8()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
-    is_shown = _ALIASES.get(form, form) in ("table", "md") or _is_for_github()
+    is_shown = form in ("table", "md") or _is_for_github()
     click.echo(without_commands(written) if is_shown else written, nl=False)
 
 

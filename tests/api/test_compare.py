@@ -12,12 +12,13 @@ import raftfast
 from raftfast import InputError, Scenario, run
 from raftfast._util.interrupts import run_interruptibly
 from raftfast.api.compare import looks
-from raftfast.comparisons.metric_rows import Differences, Trials, compare as rows_of
+from raftfast.comparisons.metric_rows import Differences, Trials
 from raftfast.comparisons.result import Compared, PairwiseResult, Side, judge_sides
 from raftfast.statistics.corrections import holm
 from raftfast.statistics.differences import Difference
 from tests.support.command import in_subprocess
 from tests.support.time_limits import PATIENCE_S
+from validation.cases.known_pairs import compare as rows_of
 
 PAPER = Scenario.from_dict({"name": "paper"})
 LATER = Scenario.from_dict({"name": "later", "network": {"latency_ms": {"uniform": [1, 7]}}})

@@ -7,10 +7,12 @@ many as a test has time for.
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cache
+from typing import Any
 
 import numpy as np
 from scipy.special import ndtr, ndtri
 
+from raftfast.comparisons.metric_rows import Comparison, Trials, find, judge
 from raftfast.statistics.differences import Difference, rate_difference
 from raftfast.statistics.means import (
     log_rank,
@@ -188,3 +190,11 @@ def agree(found: Difference) -> bool:
     low, high = found.ci95
     outside = (low is not None and low > 0) or (high is not None and high < 0)
     return (found.p < 0.05) == outside or abs(found.p - 0.05) < 1e-9
+
+
+def compare(
+    reference: Trials, other: Trials, *, paired: bool | None = None, **criteria: Any
+) -> list[Comparison]:
+    """Compare every metric of two sets of trials. `criteria` are the options of `judge`."""
+    (rows,) = judge([find(reference, other, paired=paired)], **criteria)
+    return rows

@@ -5,10 +5,11 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run, sweep
-from raftfast.comparisons.metric_rows import Trials, compare
+from raftfast.comparisons.metric_rows import Trials
 from raftfast.comparisons.simulations.sweep_points import HistogramColumns
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.histograms import Histograms
+from validation.cases.known_pairs import compare
 
 SPEC = {
     "name": "contrasts",

@@ -14,11 +14,8 @@ import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import raftfast
-from raftfast.comparisons.measurements.fit import (
-    MeasuredComparison,
-    compare_measured,
-    read_measured,
-)
+from raftfast.comparisons.measurements.fit import MeasuredComparison, compare_measured
+from validation.measured import read_measured
 from validation.simulated import after_crashes
 
 MEASURED = Path(__file__).resolve().parents[1] / "tests" / "data" / "measured"

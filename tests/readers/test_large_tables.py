@@ -6,11 +6,11 @@ from unittest.mock import Mock
 import pytest
 
 from raftfast import InputError
-from raftfast.comparisons.measurements.fit import read_measured
 from raftfast.readers import text_files
 from raftfast.readers.benchmarks import go
 from raftfast.readers.columns import summary_rows
 from raftfast.readers.tables import json_tables, text_tables
+from validation.measured import read_measured
 
 CELLS_MAX = 60
 TABLES = {

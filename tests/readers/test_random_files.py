@@ -11,9 +11,9 @@ import pytest
 
 from raftfast import InputError
 from raftfast._util.error_messages import Origin
-from raftfast.comparisons.measurements.fit import read_measured
 from raftfast.readers.latencies.latency_tables import read_latencies
 from tests.support.examples import examples, seeds
+from validation.measured import read_measured
 
 FILES = examples(200)
 UNITS = {

@@ -11,12 +11,12 @@ import raftfast
 from raftfast import InputError, Scenario
 from raftfast.checks.baselines.record import identity
 from raftfast.cli.commands import live
-from raftfast.comparisons.measurements.fit import read_measured
 from raftfast.scenarios import preset
 from raftfast.scenarios.systems import caveats, settings
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as command
 from validation.figure16 import published_ms, simulated_ms
+from validation.measured import read_measured
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 each_preset = pytest.mark.parametrize("name", preset.names())

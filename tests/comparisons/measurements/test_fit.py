@@ -11,11 +11,12 @@ import scipy.stats
 import raftfast
 from raftfast import InputError
 from raftfast.comparisons.elections import elections
-from raftfast.comparisons.measurements.fit import QUANTILES, compare_measured, read_measured
+from raftfast.comparisons.measurements.fit import QUANTILES, compare_measured
 from raftfast.output.reports.compare.fit import findings
 from raftfast.statistics.intervals import PERCENTILES
 from raftfast.statistics.quantiles import quantile_difference
 from tests.support.plain_summary import summarise
+from validation.measured import read_measured
 
 
 def lognormal(seed, size):

@@ -94,7 +94,7 @@ def test_a_baseline_is_small_and_reproducible(here: Folder) -> None:
 
 def test_a_baseline_stores_the_distribution_of_its_run(here: Folder) -> None:
     here.save()
-    saved = Baseline.load("b.json").scenarios["lan"].histograms().samples()
+    saved = Baseline.load("b.json").scenarios["lan"].side().samples
     samples = run(Scenario.preset("paper"), 2000).samples
     for name, values in samples.items():
         np.testing.assert_allclose(np.sort(saved[name]), np.sort(values), rtol=5e-4)

@@ -1,15 +1,23 @@
 """A slow, simple summary of a run from whole columns, as a reference for the fast summaries."""
 
 import math
+from typing import NamedTuple
 
 import numpy as np
 
 from raftfast.comparisons.sides import Trials
-from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import event_size
 from raftfast.statistics.observed import observed
 from raftfast.statistics.rates import Tally, rate_entry
 from raftfast.statistics.summary import METRICS, RATES
+
+
+class TimeLimit(NamedTuple):
+    """A `StopRule` for tests that know only the time limit."""
+
+    horizon_ms: float
+    on: str = "leader"
+    stable_ms: float = 0.0
 
 
 def summarise(values, ended=None, *, limit=math.nan, event=math.nan):

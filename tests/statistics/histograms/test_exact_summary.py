@@ -9,14 +9,13 @@ from hypothesis import given, settings, strategies as st
 import raftfast
 from raftfast._util import cores
 from raftfast.statistics import summary
-from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import BLOCK, COLUMNS, Columns
 from raftfast.statistics.histograms import exact
 from raftfast.statistics.histograms.exact import ExactSummary
 from raftfast.statistics.metric import Metric
 from tests.support.columns import columns as blocks
 from tests.support.examples import examples
-from tests.support.plain_summary import plain_summary, summarise
+from tests.support.plain_summary import TimeLimit, plain_summary, summarise
 
 ROUNDED = ("mean", "sd", "restricted_mean")
 CRASH = {"scenario": {"kind": "leader-crash"}}

@@ -14,11 +14,11 @@ from hypothesis import assume, given, settings, strategies as st
 
 import raftfast
 from raftfast import Scenario
+from raftfast.comparisons.sides import HistogramColumns
 from raftfast.core.constants import EXACT_END
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
-from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.batch_summary import BatchSummary
 from raftfast.statistics.histograms.histograms import (
@@ -31,7 +31,7 @@ from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
 from raftfast.sweeps.point_rows import point_summary
 from tests.support.columns import CENSORED, TOP, columns, draw, samples
 from tests.support.examples import examples
-from tests.support.plain_summary import plain_summary
+from tests.support.plain_summary import TimeLimit, plain_summary
 
 SHARE = 1 / 2048
 """How far a quantile may lie from the sample's, relative to it."""
@@ -92,7 +92,7 @@ def test_sums_are_exact_at_the_maximum_trial_count():
         found = merge([found, found])
     assert found.total("messages") == 2**40 * 2047
     assert found.total("election_ms") == 2**40 * 2047
-    assert found.summary(limit_ms=1.0)[0]["unavailable_ms"]["mean"] == 0.002047
+    assert found.summary_under(TimeLimit(1.0))[0]["unavailable_ms"]["mean"] == 0.002047
     squares = 2**39 * (TOP**2 + (TOP - 1) ** 2)
     assert found.large[2] == (TOP - 1, TOP, 2**39 * (2 * TOP - 1), squares)
     assert Histograms.from_bytes(found.to_bytes()) == found
@@ -257,7 +257,7 @@ def check_quantiles(found, expected, share):
 @given(columns(shares=(0.0,)))
 def test_histograms_and_samples_give_the_same_summary(values):
     limit_ms = 1e9
-    metrics, rates = histograms(values).summary(limit_ms=limit_ms)
+    metrics, rates = histograms(values).summary_under(TimeLimit(limit_ms))
     expected, expected_rates = plain_summary(samples(values), limit_ms=limit_ms)
     assert strict([metrics, rates]) == [metrics, rates]
     assert rates == expected_rates
@@ -305,7 +305,7 @@ def check_interval(entry, expected):
 def test_equal_large_values_are_known_exactly():
     values = np.full((len(COLUMNS), 9), 123_456_789)
     values[CENSORED] = 0
-    entry = histograms(values).summary(limit_ms=1e9)[0]["election_ms"]
+    entry = histograms(values).summary_under(TimeLimit(1e9))[0]["election_ms"]
     assert {entry[name] for name in ("mean", "min", "max", *PERCENTILES)} == {123.456789}
     assert entry["sd"] == 0.0
     assert entry["ci95"]["mean"] == [123.456789] * 2
@@ -355,7 +355,7 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
 
 
 def test_empty_histograms_and_empty_samples_give_the_same_summary():
-    metrics, rates = EMPTY.summary(limit_ms=1.0)
+    metrics, rates = EMPTY.summary_under(TimeLimit(1.0))
     none = {name: np.array([]) for name in COLUMNS}
     expected, expected_rates = plain_summary(none, limit_ms=1.0)
     for entry in metrics.values():
@@ -411,7 +411,7 @@ def test_censored_values_around_the_last_exact_bin_stay_where_they_are():
 def test_quantiles_of_times_are_within_a_bin_of_the_samples_however_many_are_cut(seed, trials):
     scenario = Scenario.from_dict({"network": {"loss": 0.6}, "stop": {"limit_ms": 300}})
     values, _ = Worker(engine_config(scenario), raftfast.backend).run(seed, 0, trials)
-    metrics, _ = histograms(values).summary(limit_ms=300.0)
+    metrics, _ = histograms(values).summary_under(TimeLimit(300.0))
     expected, _ = plain_summary(samples(values), limit_ms=300.0)
     assert 0.3 < values[CENSORED].mean() < 0.9
     for name in TIMES:
@@ -461,7 +461,7 @@ def test_a_run_and_its_histograms_give_the_same_summary(name):
 @settings(max_examples=examples(10))
 @given(columns(most=200))
 def test_samples_from_histograms_are_ordered_by_censoring(values):
-    found = histograms(values).samples()
+    found = HistogramColumns(histograms(values))
     assert [*found] == [*COLUMNS]
     cut = values[CENSORED] != 0
     ended = int((~cut).sum())

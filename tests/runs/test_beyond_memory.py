@@ -12,6 +12,7 @@ from raftfast.runs import api, batch, capacity
 from raftfast.statistics.columns import BLOCK, LARGE_CHUNK_MAX
 from raftfast.statistics.histograms.counted import CountedTrials
 from tests.conftest import HAS_COMPILED
+from tests.support.columns import plain_digest
 from tests.support.command import raftfast as command
 
 compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
@@ -92,7 +93,7 @@ def test_chunks_may_arrive_in_any_order():
         counted.add(first, whole.cut(first, end))
     for first, count in counted.gaps():
         counted.add(first, whole.cut(first, first + count))
-    assert counted.digest == whole.digest()
+    assert counted.digest == plain_digest(whole)
 
 
 def test_samples_can_be_encoded_as_json():

@@ -21,7 +21,7 @@ from raftfast.statistics.columns import (
     weighted_sums,
     weights,
 )
-from tests.support.columns import columns, draw
+from tests.support.columns import columns, draw, plain_digest
 from tests.support.examples import examples
 
 _KINDS = ["times", "tail", "missing", "counts", "zero", "flags", "many", "some", "top"]
@@ -76,7 +76,7 @@ def in_chunks(values, ends):
 @settings(max_examples=examples(25))
 @given(columns(shares=(0.0, 0.3)))
 def test_the_digest_follows_its_definition(values):
-    assert in_chunks(values, [0, values.shape[1]]).digest() == by_definition(values)
+    assert plain_digest(in_chunks(values, [0, values.shape[1]])) == by_definition(values)
     assert run_digest(values.shape[1], [hashed(values)]) == by_definition(values)
 
 
@@ -88,7 +88,7 @@ def test_blocks_are_hashed_separately(trials):
     expected = by_definition(values)
     blocks = [hashed(values[:, at : at + BLOCK]) for at in range(0, trials, BLOCK)]
     assert run_digest(trials, blocks) == expected
-    assert in_chunks(values, [*range(0, trials, BLOCK), trials]).digest() == expected
+    assert plain_digest(in_chunks(values, [*range(0, trials, BLOCK), trials])) == expected
 
 
 @pytest.mark.slow
@@ -96,8 +96,8 @@ def test_blocks_are_hashed_separately(trials):
 @given(st.lists(st.integers(1, 2 * BLOCK), max_size=6), st.integers(0, 2**32 - 1))
 def test_the_digest_does_not_depend_on_chunks(cuts, seed):
     values = draw(KINDS, seed, 2 * BLOCK + 100, 0.01)
-    whole = in_chunks(values, [0, values.shape[1]]).digest()
-    assert in_chunks(values, sorted({0, *cuts, values.shape[1]})).digest() == whole
+    whole = plain_digest(in_chunks(values, [0, values.shape[1]]))
+    assert plain_digest(in_chunks(values, sorted({0, *cuts, values.shape[1]}))) == whole
 
 
 @settings(max_examples=examples(30))

@@ -5,7 +5,15 @@ from collections.abc import Callable
 import numpy as np
 from hypothesis import strategies as st
 
-from raftfast.statistics.columns import COLUMNS, TIMES
+from raftfast.statistics.columns import (
+    BLOCK,
+    COLUMNS,
+    TIMES,
+    Columns,
+    block_digest,
+    run_digest,
+    weighted_sums,
+)
 
 CENSORED = COLUMNS.index("censored")
 UNAVAILABLE = COLUMNS.index("unavailable_ms")
@@ -62,3 +70,10 @@ def samples(values: np.ndarray) -> dict[str, np.ndarray]:
         sample = np.where(row < 0, np.nan, row.astype(np.float64))
         found[name] = sample / 1e6 if name in TIMES else sample
     return found
+
+
+def plain_digest(trials: Columns) -> str:
+    """Return the digest of stored trials, as a reference for the digest of arriving trials."""
+    count = trials.trials
+    blocks = (trials.cut(start, min(start + BLOCK, count)) for start in range(0, count, BLOCK))
+    return run_digest(count, (block_digest(weighted_sums(block)) for block in blocks))

@@ -13,7 +13,7 @@ from raftfast.statistics.columns import BLOCK, COLUMNS, Columns
 from raftfast.statistics.histograms import exact
 from raftfast.statistics.histograms.exact import ExactSummary
 from raftfast.statistics.metric import Metric
-from tests.support.columns import columns as blocks
+from tests.support.columns import columns as blocks, plain_digest
 from tests.support.examples import examples
 from tests.support.plain_summary import TimeLimit, plain_summary, summarise
 
@@ -59,7 +59,7 @@ def assert_same(columns, jobs=1, **limits):
             close = None if reference is None else pytest.approx(reference, rel=1e-12, abs=slack)
             assert value == close, name
         assert metrics[name] == entry, name
-    assert fast.digest == columns.digest()
+    assert fast.digest == plain_digest(columns)
     times = columns["election_ms"][columns["censored"] == 0]
     edges, counts = fast.time_histogram("election_ms", 10)
     expected_edges, expected_counts = summary.histogram(times, 10)
@@ -82,7 +82,7 @@ def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both)
     later = raftfast.run(SCENARIOS[name], BLOCK + 123)
     monkeypatch.setattr("raftfast.runs.api._COUNTED_MIN", 1)
     at_once = raftfast.run(SCENARIOS[name], later.trials, jobs=3)
-    assert at_once.digest == at_once.samples.digest() == later.digest
+    assert at_once.digest == plain_digest(at_once.samples) == later.digest
     assert at_once.histograms() == later.histograms()
     assert at_once.summary()["metrics"] == later.summary()["metrics"]
 

@@ -139,7 +139,7 @@ def test_bytes_of_earlier_versions_are_read():
         "&0ahpgaalp4AbvB$5s!}D`J4<W;Nx9K9uxrvj$ePwQAOruStNB@R5Kw&nT~jr3oxS@_0-}8H$n-BHSvmq8LEi6(E&"
         "--1wlwgNl?#K0OM0SZ2"
     )
-    (values,) = raftfast.run(Scenario.from_dict({"stop": {"limit_ms": 210}}), 5, 1).samples.blocks()
+    values = raftfast.run(Scenario.from_dict({"stop": {"limit_ms": 210}}), 5, 1).samples.cut(0, 5)
     values[17:] = -1
     assert Histograms.from_bytes(base64.b85decode(stored)) == histograms(values)
 

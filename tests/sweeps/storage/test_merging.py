@@ -9,6 +9,7 @@ import pytest
 import raftfast
 from raftfast import InputError, SweepResult
 from raftfast.sweeps.storage import shard_copy, store
+from tests.support.columns import plain_digest
 from tests.support.command import raftfast as command
 
 SWEEP = {"sweep": {"nodes": [3, 5], "latency_ms": list(range(1, 11))}}
@@ -43,7 +44,7 @@ def test_the_merged_file_exports_the_same_bytes(parts, tmp_path):
     counts = []
     merged = raftfast.merge("out.db", parts, lambda *count: counts.append(count))
     with merged, SweepResult.open("whole.db") as whole:
-        assert merged.samples(7).digest() == whole.samples(7).digest()
+        assert plain_digest(merged.samples(7)) == plain_digest(whole.samples(7))
     assert exported("out.db", tmp_path) == exported("whole.db", tmp_path)
     assert counts[-1][0] == counts[-1][1] >= 20
     with closing(store.Store.open("out.db")) as out, closing(store.Store.open("whole.db")) as whole:

@@ -56,16 +56,15 @@ def series_starts(series_count: int) -> Ints:
 @functools.cache
 def bin_centers() -> Floats:
     """Return the value that represents each bin: the midpoint of the integers in the bin."""
-    integers = np.arange(constants.HISTOGRAM_BINS) - 1
-    shifts = np.maximum(integers // constants.OCTAVE_BINS - 1, 0)
-    centers: Floats = np.ldexp(integers - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
+    lows, ends = bin_edges(np.arange(constants.HISTOGRAM_BINS))
+    centers: Floats = (lows + ends) / 2 - 0.5
     return centers
 
 
 def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
     """Return the smallest value in each bin, and the smallest value above each bin.
 
-    The bins must be at least 1, because bin 0 counts missing values.
+    Bin 0 counts the missing values, which the engine writes as -1.
     """
     shifts = np.maximum((bins - 1) // constants.OCTAVE_BINS - 1, 0)
     steps = bins - 1 - constants.OCTAVE_BINS * shifts

@@ -21,8 +21,8 @@ from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, limits_slowdown
 from raftfast.comparisons.elections import CENSORED
 from raftfast.statistics.metric import Metric
-from .drawn_runs import DrawnRuns
 from .notes import failure_notes, run_count_note
+lazy from .plots import DrawnRuns
 
 _WORST_FIRST = (BREACHED, UNDECIDED, OK, UNCHECKED)
 

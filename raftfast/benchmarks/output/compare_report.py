@@ -32,10 +32,9 @@ from raftfast.output.reports.compare.series import MORE_FAILURES, SeriesReport, 
 from raftfast.output.reports.document import Document, Figure, Item, Medium, Report, Strong
 from raftfast.readers.method import MEMORY_UNIT
 from raftfast.statistics.metric import Metric
-from .drawn_runs import DrawnRuns
 from .notes import failure_notes, run_count_note
 from .table import BenchmarkRow, benchmark_table
-lazy from .plots import draw_runs
+lazy from .plots import DrawnRuns, draw_runs
 
 
 def report_on_benchmarks(compared: Compared) -> Report:

@@ -1,6 +1,7 @@
 """Draws the runs of benchmarks."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -10,10 +11,19 @@ from raftfast._util.array_types import Floats
 from raftfast._util.wording import shorten_all
 from raftfast.output.plots.checks import THRESHOLD_COLOUR, row_count, set_limits, verdict_colour
 from raftfast.output.plots.style import FAINT, new_figure, new_panels, style
-from .drawn_runs import DrawnRuns
 
 _ROOM = 1.3
 """The axis of a plot of runs extends this far beyond the values that decide the verdicts."""
+
+
+class DrawnRuns(NamedTuple):
+    """A benchmark in a plot: its old runs, if any, followed by its new runs."""
+
+    name: str
+    verdict: str
+    is_bad: bool
+    sides_ms: Sequence[Sequence[float]]
+    bounds_ms: Sequence[float]
 
 
 @style()

@@ -7,8 +7,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.benchmarks.output.drawn_runs import DrawnRuns
-from raftfast.benchmarks.output.plots import draw_runs
+from raftfast.benchmarks.output.plots import DrawnRuns, draw_runs
 from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import read
 from raftfast.comparisons.prices import Price

@@ -1,7 +1,7 @@
 """Loads the versions of a baseline, or of a file of measured times, from git or from files."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from itertools import pairwise
@@ -43,18 +43,8 @@ def versions_in_git(
         except InputError as error:
             problems.append(error)
             continue
-        whole = cache(partial(load, commit)) if baseline.is_saved else None
-        measured = baseline.elections()
-        versions.append(
-            Version(
-                name=commit.id[:7],
-                subject=commit.subject,
-                date=commit.date,
-                records=baseline.scenarios,
-                measured=measured,
-                whole=whole,
-            )
-        )
+        whole = cache(partial(load, commit))
+        versions.append(_version(baseline, whole, commit.id[:7], commit.subject, commit.date))
     if not versions:
         raise problems[-1]
     if problems:
@@ -99,12 +89,17 @@ def of_file(
 ) -> Version:
     """Load a file or REVISION:PATH as a `Version`, as `Baseline.load` does."""
     baseline = Baseline.load(path, read_times)
-    whole = (lambda: baseline) if baseline.is_saved else None
+    return _version(baseline, lambda: baseline, name, subject)
+
+
+def _version(
+    baseline: Baseline, whole: Callable[[], Baseline], name: str, subject: str, date: str = ""
+) -> Version:
     return Version(
         name=name,
         subject=subject,
-        date="",
+        date=date,
         records=baseline.scenarios,
         measured=baseline.elections(),
-        whole=whole,
+        whole=whole if baseline.is_saved else None,
     )

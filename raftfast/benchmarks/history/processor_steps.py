@@ -10,7 +10,7 @@ is undecided, and the first time is unknown.
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
@@ -21,8 +21,8 @@ from raftfast.checks.history.result import HistoryPoint, HistoryStep
 from raftfast.comparisons.elections import Elections
 from raftfast.statistics.metric import Metric
 from .result import BenchmarkTrend
+from .trends import Sides
 
-Sides = Mapping[int, Elections]
 _TIME_VERDICTS = (SLOWER, FASTER, SAME, UNDECIDED)
 
 _SEEN_MIN = 0.25

@@ -205,7 +205,7 @@ def _is_delayed_by_polling(fit: MeasuredComparison, write_ms: float) -> bool:
         is_early = (high_ms or 0.0) < 0
         if is_too_late or is_early:
             return False
-    median_delay_ms = fit.quantiles[1].difference or 0.0
+    median_delay_ms = fit.median.difference or 0.0
     return 0 < median_delay_ms <= max_delay_ms + write_ms
 
 

@@ -241,7 +241,7 @@ def _is_independent(design: Floats, columns: NDArray[np.intp]) -> bool:
     """
     others = np.delete(design, columns, axis=1)
     centred = design[:, columns] - design[:, columns].mean(axis=0)
-    rest = centred - others @ np.linalg.lstsq(others, centred, rcond=None)[0]
+    rest = centred - others @ np.linalg.lstsq(others, centred)[0]
     # Change to coordinates in which the columns in `columns` are uncorrelated.
     sizes, axes = np.linalg.eigh(centred.T @ centred)
     if not columns.size or sizes[0] <= _RANK_TOLERANCE * sizes[-1]:

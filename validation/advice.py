@@ -18,7 +18,7 @@ from statistics import mean
 import numpy as np
 
 import raftfast
-from raftfast.tuning.clusters.cluster_files import read_files
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.findings import findings
 
 if __package__ in (None, ""):
@@ -83,7 +83,7 @@ def blamed(
         for at_s in np.sort(rng.uniform(start_s + 60, end_s - 60, count)):
             history.stall(at_s, rng.uniform(300, 2000))
         start_s = end_s
-    data = read_files(history.write_logs(folder, DAYS)).data()
+    data = read_cluster(history.write_logs(folder, DAYS))
     labels = {label for finding in findings(data, None) for label in finding.members}
     return {IDS.index(member.id) for member in data.members if member.label in labels}
 

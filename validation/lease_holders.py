@@ -304,10 +304,10 @@ def main() -> None:
 
 def network_and_disks(folder: Path) -> dict[str, Any]:
     """The tables that `raftfast tune` reads from the /metrics pages: they decide a handover."""
-    from raftfast.tuning.clusters.cluster_files import read_files
+    from raftfast.tuning.clusters.cluster_files import read_cluster
     from raftfast.tuning.clusters.scenario_file import to_scenario
 
-    found = tomllib.loads(to_scenario(read_files(sorted(folder.glob("m?.txt"))).data()))
+    found = tomllib.loads(to_scenario(read_cluster(sorted(folder.glob("m?.txt")))))
     return {name: found[name] for name in ("network", "node")}
 
 

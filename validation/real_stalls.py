@@ -32,7 +32,7 @@ from raftfast.harness.processes import ProcessGroups
 from raftfast.runs.long_run.stalls import scenario_stall_rates
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.tuning.clusters.cluster_data import ClusterData
-from raftfast.tuning.clusters.cluster_files import read_files
+from raftfast.tuning.clusters.cluster_files import read_cluster
 
 HEARTBEATS = 10
 """In an election timeout, as etcd's defaults have."""
@@ -200,7 +200,7 @@ def main() -> None:
         print("\nFrom logs and metrics:")
         print("timeout  members  heartbeat  timeout  elections  stalls  not done  fsyncs/s  real")
         for ms in timeouts:
-            data = read_files((results / str(ms)).iterdir()).data()
+            data = read_cluster((results / str(ms)).iterdir())
             real, false = matched(done[ms][0], data)
             elections = sum(election.cause != "first" for election in data.elections)
             print(

@@ -8,8 +8,8 @@ import pytest
 
 import raftfast
 from raftfast.scenarios.values.distributions import fraction_above
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.findings import findings
-from tests.support.clusters import read_cluster
 from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.usefixtures("rough_rates")

@@ -9,7 +9,7 @@ from itertools import combinations, product
 import pytest
 
 import raftfast
-from tests.support.clusters import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from tests.support.command import raftfast as command
 from tests.support.examples import some
 from validation.known_faults.judge import VIEWS, is_harmful, judged, paired

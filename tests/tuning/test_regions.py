@@ -6,9 +6,9 @@ import math
 import pytest
 
 import raftfast
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.metrics.etcd_metrics import Cumulative, Page
 from raftfast.tuning.findings import findings
-from tests.support.clusters import read_cluster
 
 LIMITS_S = [0.0001 * 2**power for power in range(16)] + [math.inf]
 

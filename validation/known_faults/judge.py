@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import raftfast
-from raftfast.tuning.clusters.cluster_files import read_files
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from .recording import MEMBERS, RECORDINGS, Change, Recording, Shifts
 
 RIGHT = {
@@ -50,7 +50,7 @@ class Judgement(NamedTuple):
 def named_changes(files: Sequence[Path]) -> list[Change]:
     """Return the single changes from tune's reader. In the totals of JSON, errors could cancel."""
     try:
-        elections = read_files(files).data().elections
+        elections = read_cluster(files).elections
     except raftfast.InputError:  # A refusal claims nothing, but it misses the true changes.
         return []
     return [Change(x.cause, x.at_s) for x in elections if x.cause != "first"]

@@ -6,13 +6,13 @@ from datetime import UTC, datetime
 import pytest
 
 from raftfast.tuning.clusters.cluster_data import Stall
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.etcd.log import EtcdLog, RaftEvent
 from raftfast.tuning.clusters.etcd.term_history import TermHistory
 from raftfast.tuning.clusters.logs.timestamps import LogClock
 from raftfast.tuning.evidence import election_evidence
 from raftfast.tuning.findings import findings
 from raftfast.tuning.output.findings import diagnosis, open_questions
-from tests.support.clusters import read_cluster
 
 
 def etcd(folder, lines):

@@ -18,8 +18,8 @@ from pathlib import Path
 import pytest
 
 from raftfast import InputError
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.logs.timestamps import LogClock
-from tests.support.clusters import read_cluster
 
 START = datetime(2026, 11, 27, 10, tzinfo=UTC)
 LATE = "failed to send out heartbeat on time (exceeded the 100ms timeout for {}ms, to {})"

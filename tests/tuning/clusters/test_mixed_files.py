@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from raftfast.readers.reading import collecting, readings
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from tests.readers.test_reading_reports import pings
-from tests.support.clusters import read_cluster
 
 PAGE = b"""# HELP etcd_server_id Server or member ID.
 etcd_server_id{server_id="a1"} 1

@@ -7,7 +7,7 @@ from typing import get_args
 
 import pytest
 
-from tests.support.clusters import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from validation.cluster_files import DAY_S, IDS, START_S, Form, History
 
 

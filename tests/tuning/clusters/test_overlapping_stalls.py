@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.clusters import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 
 
 def read(folder, lines):

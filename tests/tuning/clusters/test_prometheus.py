@@ -23,8 +23,8 @@ import pytest
 
 from raftfast import InputError
 from raftfast.tuning.clusters.cluster_data import ClusterData
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.scenario_file import to_scenario
-from tests.support.clusters import read_cluster
 from tests.support.command import raftfast as command
 from tests.support.time_limits import PATIENCE_S
 from validation.cluster_files import History

@@ -7,6 +7,7 @@ from collections import defaultdict
 import pytest
 
 from raftfast import InputError
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.metrics.etcd_metrics import (
     FSYNC,
     IS_LEADER,
@@ -16,7 +17,6 @@ from raftfast.tuning.clusters.metrics.etcd_metrics import (
     STARTED,
 )
 from raftfast.tuning.inputs import cluster_from_data
-from tests.support.clusters import read_cluster
 from tests.support.examples import seeds
 
 STEPS, STEP_S, START_S = 960, 900, 1_780_000_000

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.output.findings import describe_leader_changes
-from tests.support.clusters import read_cluster
 
 RECORDINGS = Path(__file__).parents[2] / "data/etcd_operations"
 VOTERS = {

@@ -5,8 +5,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.findings import findings
-from tests.support.clusters import read_cluster
 from validation.cluster_files import DAY_S, IDS, START_S, History
 
 FULL = "no space left on device"

@@ -2,12 +2,7 @@
 
 from typing import Any
 
-from raftfast.runs.live.machine import (
-    Raft,
-    Ready,
-    Role,
-    VoteResponse,
-)
+from raftfast.runs.live.machine import Raft, Ready, Role, VoteResponse
 
 MS = 1_000_000
 NOW = 1000 * MS

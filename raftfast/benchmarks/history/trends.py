@@ -9,14 +9,7 @@ import numpy as np
 
 from raftfast.benchmarks import runs as benchmark_runs
 from raftfast.benchmarks.check.evaluation import check_benchmark
-from raftfast.benchmarks.run_times import (
-    FASTER,
-    SAME,
-    SLOWER,
-    TOLERANCE,
-    UNDECIDED,
-    RunTimes,
-)
+from raftfast.benchmarks.run_times import FASTER, SAME, SLOWER, TOLERANCE, UNDECIDED, RunTimes
 from raftfast.benchmarks.runs import FAILED, MEAN, MEDIAN, has_few_runs, has_single_value
 from raftfast.checks.evaluation.power import AlarmBudget
 from raftfast.checks.history.measured_steps import ALPHA_BODY

@@ -8,12 +8,7 @@ from typing import Any
 
 from raftfast.comparisons import metrics as metric_names
 from raftfast.comparisons.metric_rows import Comparison, Differences
-from raftfast.comparisons.result import (
-    Compared,
-    PairwiseResult,
-    Unjudged,
-    judge_sides,
-)
+from raftfast.comparisons.result import Compared, PairwiseResult, Unjudged, judge_sides
 from raftfast.comparisons.verdicts import excludes_zero
 from raftfast.statistics.differences import UNKNOWN, Difference, Ends, quotient
 from raftfast.statistics.intervals import Z

@@ -3,12 +3,7 @@
 import pytest
 
 from raftfast.core import constants
-from raftfast.runs.live.machine import (
-    AppendRequest,
-    Raft,
-    VoteRequest,
-    VoteResponse,
-)
+from raftfast.runs.live.machine import AppendRequest, Raft, VoteRequest, VoteResponse
 from raftfast.scenarios.values.timer_policies import policy, ranges
 from tests.support.machines import MS, candidate, server
 

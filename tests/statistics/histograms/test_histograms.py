@@ -21,12 +21,7 @@ from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.batch_summary import BatchSummary
-from raftfast.statistics.histograms.histograms import (
-    Histograms,
-    merge,
-    new_builder,
-    to_block,
-)
+from raftfast.statistics.histograms.histograms import Histograms, merge, new_builder, to_block
 from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
 from raftfast.sweeps.point_rows import point_summary
 from tests.support.columns import CENSORED, TOP, columns, draw, samples

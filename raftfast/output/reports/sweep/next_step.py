@@ -14,10 +14,7 @@ from raftfast._util.command_lines import command_line
 from raftfast._util.pace import Pace
 from raftfast._util.printable import as_argument
 from raftfast.output.reports.descriptions import shell, with_option
-from raftfast.output.reports.document import (
-    Item,
-    Lines,
-)
+from raftfast.output.reports.document import Item, Lines
 from raftfast.scenarios.strategies.named_strategies import CODE_FILE
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.storage.database import MEMORY

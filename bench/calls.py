@@ -81,17 +81,17 @@ def storing(tables: Tables) -> Run:
     """Encoding finished points, and writing them to a new results file."""
     from raftfast.sweeps.points import Runner, Wholes
     from raftfast.sweeps.storage.batch import encode
-    from raftfast.sweeps.storage.opening import open_for
+    from raftfast.sweeps.storage.opening import open_to_write
 
     spec = raftfast.Spec.from_dict(tables)
-    with closing(open_for(spec, None)[0]) as store:
+    with closing(open_to_write(spec, None)) as store:
         store.add(Runner(spec).run(Wholes(range(spec.size), spec.keys)).batch, 1.0)
         blocks = [(x, [store.whole(head[0]) for head in x.heads]) for x in store.blocks()]
 
     def run(_: int) -> None:
         with (
             tempfile.TemporaryDirectory() as folder,
-            closing(open_for(spec, Path(folder, "results.db"))[0]) as store,
+            closing(open_to_write(spec, Path(folder, "results.db"))) as store,
         ):
             for block, wholes in blocks:
                 store.add(encode(spec.keys, block.heads, block.statistics, wholes), 1.0)

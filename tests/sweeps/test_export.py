@@ -11,7 +11,7 @@ from raftfast.sweeps.export import export
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.opening import open_for
+from raftfast.sweeps.storage.opening import open_to_write
 from tests.support.command import raftfast as run
 from tests.support.sweeps import SPEC
 
@@ -44,7 +44,7 @@ def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
 @pytest.mark.slow
 def test_without_a_finished_point_there_is_a_table_without_rows(swept, tmp_path):
     path = tmp_path / "begun.db"
-    open_for(Spec.from_dict(SPEC), path)[0].close()
+    open_to_write(Spec.from_dict(SPEC), path).close()
     with SweepResult.open(path) as begun:
         there = parquet(begun)
         assert there.read().num_rows == 0

@@ -10,7 +10,7 @@ from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.opening import open_for
+from raftfast.sweeps.storage.opening import open_to_write
 from tests.support.sweeps import SPEC, contents
 
 ONE = {**SPEC, "sweep": {"cluster.nodes": [3]}}
@@ -44,7 +44,7 @@ def test_joining_parts_incrementally_equals_joining_them_at_once(begin):
 
 
 def test_the_last_point_is_not_split_into_tiny_parts():
-    store, _ = open_for(spec_of(60_000_000), None)
+    store = open_to_write(spec_of(60_000_000), None)
     plan = Plan(spec_of(60_000_000), [0], store)
     plan.rate = 1e6
     pieces = []
@@ -116,7 +116,7 @@ def test_joined_parts_add_their_times_and_events():
 
 def test_a_plan_counts_stored_parts_as_done():
     spec = Spec.from_dict({"trials": 9, "sweep": {"cluster.nodes": [3, 5, 7]}})
-    store, _ = open_for(spec, None)
+    store = open_to_write(spec, None)
     with store.file.writing():
         store.keep_parts(Runner(spec).run([Piece(0, 0, 4), Piece(1, 0, 2)]).parts)
     plan = Plan(spec, [0, 2], store)

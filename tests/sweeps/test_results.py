@@ -11,7 +11,7 @@ from raftfast.sweeps.filters import order, parse_conditions
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.merging import merge
-from raftfast.sweeps.storage.opening import open_for
+from raftfast.sweeps.storage.opening import open_to_write
 
 POINTS = [
     {"name": "slow", "timeouts.election_ms": [400, 900], "protocol.check_quorum": True},
@@ -123,7 +123,7 @@ def test_an_export_has_the_points_that_meet_every_condition(swept, form, lines):
 def test_the_status_adds_up_sessions_and_takes_the_speed_from_the_last(tmp_path):
     spec, path = Spec.from_dict(TABLES), tmp_path / "a.db"
     for elapsed_s, trials, failure in ((2.0, 100, 3), (0.5, 400, 4)):
-        store, _ = open_for(spec, path)
+        store = open_to_write(spec, path)
         with store.file.writing():
             store.record_session(elapsed_s, 0, trials, (1, "version", "python", "machine"))
             store.fail([(failure, "broken")])

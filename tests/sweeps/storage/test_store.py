@@ -16,7 +16,7 @@ from raftfast.sweeps.part import Part
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.opening import open_for
+from raftfast.sweeps.storage.opening import open_to_write
 from tests.support.command import raftfast as run
 from tests.support.platforms import needs_links
 from tests.support.sweeps import COMMAND, SPEC, contents
@@ -81,7 +81,7 @@ def test_a_file_of_another_format_is_rejected(file, version, problem):
 
 
 def test_uncommitted_results_are_discarded(file):
-    store, _ = open_for(Spec.from_dict(TINY), file)
+    store = open_to_write(Spec.from_dict(TINY), file)
     with pytest.raises(ZeroDivisionError), store.file.writing():
         store.fail([(1, "a trial failed")])
         raise ZeroDivisionError
@@ -90,7 +90,7 @@ def test_uncommitted_results_are_discarded(file):
 
 
 def test_a_larger_part_replaces_the_parts_that_it_contains(file):
-    store, _ = open_for(Spec.from_dict(TINY), file)
+    store = open_to_write(Spec.from_dict(TINY), file)
     spans = [(0, 10), (10, 10), (20, 10), (0, 20)]
     with store.file.writing():
         store.keep_parts(Part(1, first, trials, b"", b"", 0.0, 0) for first, trials in spans)

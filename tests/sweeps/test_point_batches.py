@@ -181,7 +181,8 @@ def test_all_executors_finish_the_batches_that_run_out_of_time(monkeypatch, exec
 
     def rough_metrics(**options):
         with raftfast.sweep(TABLES, stalls=STALLS, shard=(1, 1), **options) as swept:
-            return swept._store.meta.rough_metrics()
+            records = swept._store.meta.stall_records()
+        return {point: record.values for point, record in records.items() if record.is_rough}
 
     def run_two_points(work, spec, batch):
         return [work(spec, point) for point in batch[:2]]

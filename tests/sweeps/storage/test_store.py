@@ -11,7 +11,7 @@ import sys
 
 import pytest
 
-from raftfast import InputError
+from raftfast import InputError, merge
 from raftfast.sweeps.part import Part
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
@@ -199,6 +199,26 @@ def test_a_sweep_killed_while_creating_its_file_starts_again(tmp_path):
     sweep(TINY, path, jobs=1, executor="threads").close()
     assert sorted(contents(path)) == [0, 1]
     assert list(tmp_path.iterdir()) == [path]
+
+
+@pytest.mark.parametrize("action", ["merge", "sweep with code"])
+def test_a_file_whose_first_commit_was_killed_counts_as_new(file, action):
+    """The file has a size until SQLite rolls it back."""
+    path = file.with_name("begun.db")
+    script = (
+        "import os, sqlite3, sys\n"
+        "db = sqlite3.connect(sys.argv[1], autocommit=False)\n"
+        "db.execute('PRAGMA cache_size = 1')\n"
+        "db.execute('CREATE TABLE meta AS SELECT zeroblob(99999)')\n"
+        "os._exit(9)\n"
+    )
+    subprocess.run([sys.executable, "-c", script, str(path)], check=False)
+    assert path.stat().st_size > 0
+    if action == "merge":
+        merge(path, [file]).close()
+    else:
+        sweep(TINY, path, strategy=lambda draw: draw.uniform_ms, executor="threads").close()
+    assert sorted(contents(path)) == sorted(contents(file))
 
 
 def test_a_file_is_recovered_after_its_writer_was_killed(file):

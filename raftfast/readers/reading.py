@@ -129,11 +129,8 @@ _collected: ContextVar[dict[str, Reading] | None] = ContextVar("readings", defau
 @contextmanager
 def collecting() -> Iterator[None]:
     """Collect the reports that are announced within this block, so that `readings` returns them."""
-    token = _collected.set({})
-    try:
+    with _collected.set({}):
         yield
-    finally:
-        _collected.reset(token)
 
 
 def announce(reading: Reading) -> None:

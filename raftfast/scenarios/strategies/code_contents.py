@@ -136,7 +136,7 @@ class Contents:
             yield name, scope[name]
             if type(scope[name]) is ModuleType and self._is_users(scope[name].__name__):
                 members = vars(scope[name])
-                for key in _names(code, "LOAD_ATTR", "LOAD_METHOD"):
+                for key in _names(code, "LOAD_ATTR"):
                     if key in members and not key.startswith("__"):
                         yield key, members[key]
 

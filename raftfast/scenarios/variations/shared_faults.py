@@ -58,12 +58,8 @@ def without_fault(scenario: Scenario) -> Scenario:
     layers = scenario.description.base
     if not any(layer.fault or TIME_UNIT in layer.values for layer in layers):
         return scenario
-    kept = []
-    for layer in layers:
-        if not layer.fault:
-            values = {key: value for key, value in layer.values.items() if key != TIME_UNIT}
-            kept.append(replace(layer, values=values))
-    return Scenario.described(replace(scenario.description, base=tuple(kept)), scenario)
+    kept = tuple(layer.without(TIME_UNIT) for layer in layers if not layer.fault)
+    return Scenario.described(replace(scenario.description, base=kept), scenario)
 
 
 def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:

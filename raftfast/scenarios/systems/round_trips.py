@@ -116,7 +116,7 @@ def step_down_warning(scenario: Simulated) -> str | None:
     timeouts = scenario.timeouts
     # The first tick after an election comes early, and polls delay a leader's timer.
     early_ms = timeouts.tick_ms
-    late_ms = timeouts.poll_ms[1] if timeouts.poll_ms and timeouts.polled_by == "server" else 0.0
+    late_ms = timeouts.poll_ms[1] if timeouts.polled_by == "server" else 0.0
     margins_ms = {server: checks_ms[server] - trip_ms for server, trip_ms in trips_ms.items()}
     affected = [server for server, margin_ms in margins_ms.items() if margin_ms < early_ms]
     if not affected:

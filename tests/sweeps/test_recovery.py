@@ -7,6 +7,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import sys
 import threading
 import time
 from contextlib import closing, suppress
@@ -258,7 +259,7 @@ def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(multiprocessing.get_all_start_methods()[0] != "fork", reason="needs forks")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs forks")
 def test_a_point_that_always_kills_its_worker_fails_alone(tmp_path, monkeypatch):
     run_trials, parent = Worker.run, os.getpid()
 

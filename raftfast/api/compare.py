@@ -43,7 +43,7 @@ from raftfast.comparisons.failovers import Failovers
 from raftfast.comparisons.inputs import ONE_SWEEP, Inputs, Kind, to_scenario
 from raftfast.comparisons.measurements.best_fit import Fitter
 from raftfast.comparisons.measurements.files import compare_files, is_times_file, with_folders
-from raftfast.comparisons.metric_rows import BAND, Trials, find
+from raftfast.comparisons.metric_rows import BAND, find
 from raftfast.comparisons.result import (
     DECIDED,
     Compared,
@@ -54,6 +54,7 @@ from raftfast.comparisons.result import (
     check_stops,
     judge_sides,
 )
+from raftfast.comparisons.sides import Trials
 from raftfast.comparisons.simulations.variants import full_reference
 from raftfast.errors import InputError, Notice
 from raftfast.runs.api import run

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from raftfast import Scenario, run
-from raftfast.comparisons.metric_rows import Differences, Trials, find, judge
+from raftfast.comparisons.metric_rows import Differences, find, judge
 from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, select_metrics
-from raftfast.comparisons.sides import HistogramColumns, SideColumn
+from raftfast.comparisons.sides import HistogramColumns, SideColumn, Trials
 from raftfast.statistics.columns import COLUMNS, Columns
 from raftfast.statistics.differences import Difference
 from validation.cases.known_pairs import compare

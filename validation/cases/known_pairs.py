@@ -12,7 +12,8 @@ from typing import Any
 import numpy as np
 from scipy.special import ndtr, ndtri
 
-from raftfast.comparisons.metric_rows import Comparison, Trials, find, judge
+from raftfast.comparisons.metric_rows import Comparison, find, judge
+from raftfast.comparisons.sides import Trials
 from raftfast.statistics.differences import Difference, rate_difference
 from raftfast.statistics.means import (
     log_rank,

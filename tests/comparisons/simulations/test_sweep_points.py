@@ -5,7 +5,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run, sweep
-from raftfast.comparisons.metric_rows import Trials
+from raftfast.comparisons.sides import Trials
 from raftfast.comparisons.simulations.sweep_points import HistogramColumns
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.histograms import Histograms

@@ -63,10 +63,9 @@ def compare_benchmark_files(
         if by_runs:
             parts = [compare_runs(sides, first, band, metrics) for sides in benchmarks]
         else:
-            references = [first] * len(benchmarks)
             effective_band = BAND if band is None else band
             parts = compare_series(
-                benchmarks, references, effective_band, metrics, correction, _failure_words
+                benchmarks, first, effective_band, metrics, correction, _failure_words
             )
             parts = [with_single_means(part, band) for part in parts]
         return [extended(part, ComparedBenchmarks) for part in parts]

@@ -291,4 +291,4 @@ def _run_fault(
 def is_decided(variants: Sequence[Failovers], band: float) -> bool:
     """Return whether the verdict on each variant, compared with the first, is clear."""
     sides = {variant.name: variant.elections for variant in variants}
-    return has_overall_verdicts(compare_series([sides], [variants[0].name], band)[0])
+    return has_overall_verdicts(compare_series([sides], variants[0].name, band)[0])

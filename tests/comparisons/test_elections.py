@@ -63,7 +63,7 @@ def test_p_values_are_corrected_for_the_pairs_and_the_looks():
         "base": Elections(elections(TIMES)),
         "far": Elections(elections(TIMES + 12), method=Method(looks=3)),
     }
-    (found,) = compare_series([sides], ["base"], 0.02)
+    (found,) = compare_series([sides], "base", 0.02)
     assert [x.name for x in found.sides] == ["base", "near", "far"]
     assert (found.correction, found.tests, found.looks, found.band) == ("holm", 2, 3, 0.02)
     assert [x.trials for x in found.pairs] == [30, 40] and not has_overall_verdicts(found)
@@ -95,7 +95,7 @@ def test_the_rows_that_cannot_decide_the_verdict_get_the_chosen_correction(corre
 def test_the_first_row_is_the_overall_verdict(failed, are_means, metrics):
     samples = elections(TIMES), elections([*2 * TIMES, *[INF] * failed])
     sides = dict(zip("ab", map(Elections, samples, are_means), strict=True))
-    (found,) = compare_series([sides], ["a"], 0.01)
+    (found,) = compare_series([sides], "a", 0.01)
     assert [row.metric.partition(".")[2] for row in found.pairs[0].rows] == metrics.split()
     assert has_overall_verdicts(found) == (metrics != "mean")
 

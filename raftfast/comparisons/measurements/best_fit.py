@@ -114,7 +114,7 @@ class Fitter:
 
         column = fits[0].column
         metrics = [metric.replace(column, "election_ms") for metric in metrics]
-        parts = compare_series(pairs, [_SIMULATION] * len(pairs), band, metrics)
+        parts = compare_series(pairs, _SIMULATION, band, metrics)
         for part in parts:
             measured_side = part.sides[1]
             sides[measured_side.name, ""] = measured_side

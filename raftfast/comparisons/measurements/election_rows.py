@@ -55,13 +55,13 @@ class _Pair(NamedTuple):
 
 def compare_series(
     all_series: Sequence[Mapping[str, Elections]],
-    references: Sequence[str],
+    reference: str,
     band: float,
     metrics: Sequence[str] = (),
     correction: str = "holm",
     failure_words: FailureWords = election_failure_words,
 ) -> list[Compared]:
-    """Compare the sides of each series with that series' reference.
+    """Compare the sides of each series with its side named `reference`.
 
     The first row of each pair gives the overall verdict. That row shows the rate of failed
     elections or of an incident if it is clearly higher, and otherwise a median or the rate of
@@ -70,7 +70,7 @@ def compare_series(
     Raises InputError if one is not measured, or if stalls are compared with failovers.
     """
     pairs = []
-    for i, (sides, reference) in enumerate(zip(all_series, references, strict=True)):
+    for i, sides in enumerate(all_series):
         for name, side in sides.items():
             if name != reference:
                 pair = _Pair(i, name, sides[reference], side)
@@ -90,7 +90,7 @@ def compare_series(
 
     asked = DEFAULT_REQUEST + tuple(full_metric(metric) for metric in metrics)
     compared = []
-    for sides, reference, series_pairs in zip(all_series, references, results, strict=True):
+    for sides, series_pairs in zip(all_series, results, strict=True):
         reference_first = dict.fromkeys([reference, *sides])
         compared.append(
             Compared(

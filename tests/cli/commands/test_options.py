@@ -108,7 +108,7 @@ CALLS = [
      {"paths": ["a.csv", "b.csv"], "column": "2", "unit_ms": 0.001, "per": "host"}),
     ("comparisons.measurements.files.compare_series",
      "compare b.csv a.csv --band 4 --metrics election_ms.p99",
-     {"references": ["b.csv"], "band": 0.04, "metrics": ["election_ms.p99"]}),
+     {"reference": "b.csv", "band": 0.04, "metrics": ["election_ms.p99"]}),
     (COMPARE, "compare a.csv paper -n 9 -s 4 -j 3", {"trials": 9, "seed": 4, "jobs": 3}),
     ("comparisons.measurements.best_fit.compare_measured",
      "compare a.csv paper -n 2 -p stop.limit_ms=7s",

@@ -12,7 +12,7 @@ from typing import Any
 from raftfast.scenarios.schema import FORMULA, STRATEGY
 lazy from raftfast.sweeps.analysis.decision.configurations import is_condition
 from .result import Compared
-from .simulations.variants import Variant, key_label_of
+from .simulations.variants import KeyLabel, Variant
 
 _STRATEGY_KEYS = ("strategy", STRATEGY, FORMULA)
 
@@ -39,14 +39,14 @@ def split_by_condition(variants: Variants) -> dict[str, Variants]:
         return {}
     groups: dict[str, dict[str, Variant[Any]]] = {}
     for name, variant in variants.items():
-        condition = key_label_of({key: variant.values[key] for key in conditions})
+        condition = KeyLabel.of({key: variant.values[key] for key in conditions})
         groups.setdefault(str(condition), {})[name] = _without(variant, conditions)
     return dict(groups)
 
 
 def _without(variant: Variant[Any], conditions: Sequence[str]) -> Variant[Any]:
     values = {key: text for key, text in variant.values.items() if key not in conditions}
-    label: str = key_label_of(values)
+    label: str = KeyLabel.of(values)
     if list(values) == ["strategy"]:
         label = label.removeprefix("strategy=")
     return replace(

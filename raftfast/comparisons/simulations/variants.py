@@ -44,7 +44,9 @@ class KeyLabel(str):
     values: Mapping[str, str]
 
     @classmethod
-    def of(cls, values: Mapping[str, str]) -> KeyLabel:
+    def of(cls, texts: Mapping[str, str]) -> KeyLabel:
+        """Return the label for some full keys, each with its `command_line_value`."""
+        values = {short_name(key): value_label(key, text) for key, text in texts.items()}
         label = cls(", ".join(f"{key}={text}" for key, text in values.items()))
         label.values = values
         return label
@@ -67,10 +69,6 @@ class Variant[AnySource: Source]:
     label: str = ""
     varied: tuple[str, ...] = ()
     values: Mapping[str, str] = field(default_factory=dict)
-
-
-def key_label_of(texts: Mapping[str, str]) -> KeyLabel:
-    return KeyLabel.of({short_name(key): value_label(key, text) for key, text in texts.items()})
 
 
 def build_sides[AnySource: Source](
@@ -221,7 +219,7 @@ def _variant[AnySource: Source](
     scenario = _build_scenario(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
-    label: str = key_label_of(texts)
+    label: str = KeyLabel.of(texts)
     if list(texts) == ["strategy"]:
         name = label = _strategy_name(values["strategy"], base, scenario)
     return Variant(

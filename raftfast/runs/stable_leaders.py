@@ -22,7 +22,7 @@ def count_without_quorum(result: Result) -> int:
         excess_ms = result.samples["unavailable_ms"] - result.samples["election_ms"]
         count = int((excess_ms > 0).sum())
         to_replay = np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
-    worker = Worker(result.configure(result.scenario), result.backend)
+    worker = Worker(result._config, result.backend)
     for trial in to_replay.tolist():
         values, _ = run_interruptibly(partial(worker.run, result.seed, trial, 1), worker.stop)
         elected_ns = int(values[COLUMNS.index("election_ms"), 0])

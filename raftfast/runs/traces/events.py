@@ -6,14 +6,9 @@ from typing import NamedTuple
 
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants
+from raftfast.rules import ROLES
 lazy from raftfast.runs.rule_caller import RuleCaller
 
-_ROLES = {
-    constants.ROLE_FOLLOWER: "follower",
-    constants.ROLE_PRE_CANDIDATE: "pre-candidate",
-    constants.ROLE_CANDIDATE: "candidate",
-    constants.ROLE_LEADER: "leader",
-}
 _EVENTS = {
     constants.TRACE_SENT: "send",
     constants.TRACE_LOST: "lose",
@@ -316,13 +311,13 @@ def _server_event(row: Sequence[int]) -> TraceEvent:
     at_ms = at_ns / NS_PER_MS
     name = _EVENTS[event]
     if name == "become":
-        return TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
+        return TraceEvent(at_ms, server, name, term, role=ROLES[kind], before=ROLES[peer])
     if name == "vote":
         return TraceEvent(at_ms, server, name, term, peer=peer)
     if name == "write":
         return TraceEvent(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
     if name == "timeout":
-        return TraceEvent(at_ms, server, name, term, role=_ROLES[kind])
+        return TraceEvent(at_ms, server, name, term, role=ROLES[kind])
     if event in (constants.TRACE_INITIAL_CRASH, constants.TRACE_INITIAL_LEADER):
         return TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
     return TraceEvent(at_ms, server, name, term)

@@ -184,14 +184,6 @@ class Timer:
     expires_ms: float
 
 
-def decode_timers(rows: Sequence[int]) -> Iterator[Timer]:
-    """Yield the election timers in the rows of a `TraceBuffer`, in the order they were set."""
-    for i in range(0, len(rows), 8):
-        at_ns, event, server, *_, expiry_ns = rows[i : i + 8]
-        if event == constants.TRACE_TIMER:
-            yield Timer(at_ns / NS_PER_MS, server, expiry_ns / NS_PER_MS)
-
-
 def servers_text(servers: Sequence[int]) -> str:
     """Format server ids as a string such as "S0 S1"."""
     return " ".join(f"S{server}" for server in servers)
@@ -226,14 +218,15 @@ def _sides_text(sides: Sides) -> str:
     return " | ".join(servers_text(side) for side in sides)
 
 
-def decode_events(
-    rows: Sequence[int], rules: RuleCaller | None, *, shows_timeouts: bool = False
-) -> list[TraceEvent]:
-    """Return the events in the rows of a `TraceBuffer`, optionally with the chosen timeouts."""
-    decoded = _decoded(rows, rules)
+def decode(
+    rows: Sequence[int], rules: RuleCaller | None, *, shows_timeouts: bool
+) -> tuple[list[TraceEvent], list[Timer]]:
+    """Return the events and the election timers in the rows of a `TraceBuffer`, in their order."""
+    decoded = list(_decoded(rows, rules))
+    timers = [item.timer for item in decoded if isinstance(item, _ChosenTimeout)]
     if shows_timeouts:
-        return _with_timeouts(decoded)
-    return [event for event in decoded if isinstance(event, TraceEvent)]
+        return _with_timeouts(decoded), timers
+    return [item for item in decoded if isinstance(item, TraceEvent)], timers
 
 
 class _ChosenTimeout(NamedTuple):

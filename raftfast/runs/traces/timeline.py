@@ -274,27 +274,23 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
             continue
         kind = kind.replace("response", "granted" if event.granted else "refused")
         if event.arrives_ms is None:
-            if (event.server, event.peer, event.at_ms) not in arrivals:
-                yield Arrow(
-                    sender=event.server,
-                    receiver=event.peer,
-                    kind=kind,
-                    fate="lost",
-                    from_ms=event.at_ms,
-                    to_ms=event.at_ms,
-                )
+            if (event.server, event.peer, event.at_ms) in arrivals:
+                continue
+            fate = "lost"
+            to_ms = event.at_ms
         else:
             response = responses[event.server].get(event.peer) if "request" in kind else None
             is_ignored = response is not None and response.state == "ignored"
             fate = "ignored" if is_ignored else "arrived"
-            yield Arrow(
-                sender=event.server,
-                receiver=event.peer,
-                kind=kind,
-                fate=fate,
-                from_ms=event.at_ms,
-                to_ms=event.arrives_ms,
-            )
+            to_ms = event.arrives_ms
+        yield Arrow(
+            sender=event.server,
+            receiver=event.peer,
+            kind=kind,
+            fate=fate,
+            from_ms=event.at_ms,
+            to_ms=to_ms,
+        )
 
 
 _ROLES = {"lead": "leader", "crash": "down", "restart": "follower"}

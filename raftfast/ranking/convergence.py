@@ -20,7 +20,6 @@ import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
-from raftfast import engine as engines
 from raftfast._util.limits import NS_PER_MS, ns
 from raftfast._util.wording import counted, duration, joined
 from raftfast.core.config import EngineConfig
@@ -282,7 +281,7 @@ class Judge:
         return outcomes, float(shares.mean())
 
     def _run(self, config: EngineConfig, trials: int) -> NDArray[np.int64]:
-        return Worker(config, engines.name()).run(self._scenario.seed, 0, trials)[0]
+        return Worker(config).run(self._scenario.seed, 0, trials)[0]
 
 
 def _servers_differ(scenario: Scenario) -> bool:

@@ -5,7 +5,6 @@ import threading
 import time
 from typing import NamedTuple
 
-from raftfast import engine as engines
 from raftfast.core import constants
 from raftfast.scenarios.simulated import Simulated
 from raftfast.statistics.columns import BLOCK
@@ -36,7 +35,7 @@ def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0
 
     The result leaves out the worker's set-up, unless that is negligible.
     """
-    worker = Worker(engine_config(scenario), engines.name())
+    worker = Worker(engine_config(scenario))
     running: list[float] = []
 
     def stop() -> None:

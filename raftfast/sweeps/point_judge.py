@@ -7,7 +7,6 @@ from typing import Any
 import numpy as np
 from msgspec.structs import replace
 
-from raftfast import engine
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants as c
 from raftfast.errors import RaftfastError
@@ -115,7 +114,7 @@ class PointJudge:
     def further_trials(self, point: int, metric: str) -> list[float]:
         """Estimate a failover time from many trials. Return the time and its standard error."""
         scenario = self.spec.simulated(point)
-        worker = Worker(engine_config(scenario), engine.name())
+        worker = Worker(engine_config(scenario))
         times_ms = np.empty(_FURTHER_TRIALS)
         for first in range(0, _FURTHER_TRIALS, _CHUNK):
             columns, _ = worker.run(scenario.seed, first, _CHUNK)

@@ -19,7 +19,6 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from raftfast import engine as engines
 from raftfast._util.interrupts import run_interruptibly
 from raftfast.checks.result import ADVICE, CheckResult, Reason
 from raftfast.checks.thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
@@ -123,7 +122,7 @@ class Meter:
 
     def _run(self, count: int) -> float:
         if self._worker is None:
-            self._worker = Worker(self._config, engines.name())
+            self._worker = Worker(self._config)
         worker = self._worker
         return run_interruptibly(
             lambda: _timed(lambda: worker.run(self._seed, 0, count)), worker.stop

@@ -75,7 +75,7 @@ class SteadyTrials:
 
     def run(self, trial: int, duration_ns: int) -> SteadyOutcome:
         config = replace(self.config, duration_ns=duration_ns, limit_ns=duration_ns)
-        worker = Worker(config, engine.name())
+        worker = Worker(config)
         columns, events = worker.run(self._seed, trial, 1)
         self.work += events * self._event_cost
         self.simulated_events += events - worker.ensemble.heartbeat_skipping.events

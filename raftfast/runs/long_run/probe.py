@@ -78,7 +78,7 @@ class Probe:
     def __init__(self, cluster: Scenario, config: EngineConfig | None = None) -> None:
         self._cluster = cluster
         self._config = config = config or engine_config(cluster)
-        self._worker = Worker(config, engine.name())
+        self._worker = Worker(config)
         self.heartbeat_ns = config.heartbeat_ns
         self._timeout_ns = max(ns(cluster.timeouts.scaled_ms[1]), 2 * self.heartbeat_ns)
         self._faults_ns = 0  # the time that the faults take, once they have been simulated

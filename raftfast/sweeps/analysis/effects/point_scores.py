@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from functools import cache, cached_property, partial
 
-from raftfast import engine
 from raftfast._util.interrupts import run_interruptibly
 from raftfast.errors import RaftfastError
 from raftfast.runs.engine_config import engine_config
@@ -88,7 +87,7 @@ class PointScores:
             scenario = self._spec.simulated(whole.point)
             if is_code(scenario.timeouts.strategy):
                 return None
-            worker = Worker(engine_config(scenario), engine.name())
+            worker = Worker(engine_config(scenario))
             # Run growing chunks, because the stored count of events may be too low.
             while trials.trials < wanted and self._events <= events_max:
                 first = trials.trials

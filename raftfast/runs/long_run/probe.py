@@ -38,6 +38,10 @@ Memory = Literal["own", "shared"]
 """Whether each server has its own state, or all servers and trials share one."""
 
 
+def unreached_fault(do: str) -> dict[str, object]:
+    return {"do": do, "who": "leader", "at_ms": 2 * DURATION_MS, "for_ms": 1}
+
+
 def without_noise(scenario: Scenario) -> Scenario:
     """Return the cluster that stands for a scenario in a probe, whatever its seed and faults."""
     keys: dict[str, Any] = {"name": "", "seed": 1, "trials": 1, "network.link": []}
@@ -46,8 +50,7 @@ def without_noise(scenario: Scenario) -> Scenario:
         keys["network.latency_ms"] = median_ms(scenario.network.latency_ms)
     if scenario.network.overhead_ms is not None:
         keys["network.overhead_ms"] = median_ms(scenario.network.overhead_ms)
-    never = {"do": "pause", "who": "leader", "at_ms": 2 * DURATION_MS, "for_ms": 1}
-    return steady(scenario, [never], DURATION_MS).replace(**keys)
+    return steady(scenario, [unreached_fault("pause")], DURATION_MS).replace(**keys)
 
 
 class Observation(NamedTuple):

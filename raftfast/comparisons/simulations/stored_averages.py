@@ -30,10 +30,8 @@ class GroupGrid:
     """The finished `points` of a sweep, with a row for each group and a column for each value."""
 
     def __init__(self, result: SweepResult, by: str, points: Sequence[int]) -> None:
-        is_wanted = np.zeros(result.spec.size, dtype=bool)
-        is_wanted[points] = True
         self._result = result
-        self.points, _ = arrange_grid(result.spec, [by], is_wanted)
+        self.points, _ = arrange_grid(result.spec, [by], np.array(points))
         self._cells = Cells(result, self.points)
 
     def are_regular(self) -> Bools:

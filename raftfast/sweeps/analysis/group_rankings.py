@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.array_types import Floats, Ints
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from raftfast.sweeps.storage.point_table import ROUGH
@@ -44,7 +44,7 @@ def recommend_in_groups(
 
 def _recommend(result: SweepColumns, question: Question, points: Ints, count: int) -> Recommended:
     with suppress(NoSettingsError):
-        search = Search.of(result, question, _mask(result, points))
+        search = Search.of(result, question, points)
         found = search.run(listed=count, is_explained=False)
         rows = found.decision.order[: found.decision.qualifies.sum()].tolist()
         worst_points = [int(found.points[row, found.worst_condition(row)]) for row in rows]
@@ -69,7 +69,7 @@ def worst_points(
     unless all configurations do.
     """
     finished = result["point"].astype(np.int64)
-    points, _ = arrange_grid(result.spec, conditions, _mask(result, finished[places]))
+    points, _ = arrange_grid(result.spec, conditions, finished[places])
     grids = [
         np.where(points == ABSENT, np.nan, cost[finished.searchsorted(points)]) for cost in costs
     ]
@@ -80,9 +80,3 @@ def worst_points(
     kept = np.ix_(np.asarray(is_known[:, is_usable].all(axis=1)), is_usable)
     rows = np.arange(len(points[kept]))
     return [points[kept][rows, grid[kept].argmax(axis=1)] for grid in grids]
-
-
-def _mask(result: SweepColumns, points: Ints) -> Bools:
-    mask = np.zeros(result.spec.size, dtype=bool)
-    mask[points] = True
-    return mask

@@ -118,7 +118,7 @@ class Readings(NamedTuple):
     floors_ms: Floats
 
 
-def read_grid(result: SweepColumns, question: Question, among: Bools | None = None) -> Grid:
+def read_grid(result: SweepColumns, question: Question, among: Ints | None = None) -> Grid:
     """Arrange the points that meet the filters, and that are `among` those of a group.
 
     Raises NoSettingsError if none is usable.
@@ -130,9 +130,8 @@ def read_grid(result: SweepColumns, question: Question, among: Bools | None = No
     result.table.columns(["point", *columns], also=intervals + filtered)
 
     is_wanted = wanted_points(result, question.filters)
-    if among is not None:
-        is_wanted &= among
-    points, strays = arrange_grid(result.spec, question.conditions, is_wanted)
+    considered = np.flatnonzero(is_wanted) if among is None else among[is_wanted[among]]
+    points, strays = arrange_grid(result.spec, question.conditions, considered)
     if points.size and _lacks_long_run(result, points).any(axis=1).all():
         # A report prints the reason that the file has stored.
         has_reason = bool(result.table.stalls.first_problem())

@@ -26,7 +26,7 @@ WHOLE = [[0, 2], [1, 3], [4, 6], [5, 7]]
 )
 def test_a_further_point_takes_its_place_in_the_grid(point, unwanted, table, strays):
     spec = spec_of(AXES, point=[dict(zip(AXES, point, strict=True))])
-    found = arrange_grid(spec, [LATENCY], ~np.isin(range(spec.size), unwanted))
+    found = arrange_grid(spec, [LATENCY], np.flatnonzero(~np.isin(range(spec.size), unwanted)))
     assert (found.points.tolist(), found.strays) == (table, strays)
 
 

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from raftfast.runs.live.machine import Raft, Ready, Role, VoteResponse
+from raftfast.runs.live.machine import Raft, Ready, Role
+from raftfast.runs.live.messages import VoteResponse
 
 MS = 1_000_000
 NOW = 1000 * MS

@@ -37,19 +37,6 @@ from .messages import (
     to_packet,
 )
 
-__all__ = [
-    "AppendRequest",
-    "AppendResponse",
-    "Message",
-    "PreVoteRequest",
-    "PreVoteResponse",
-    "Raft",
-    "Ready",
-    "Role",
-    "VoteRequest",
-    "VoteResponse",
-]
-
 NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""
 

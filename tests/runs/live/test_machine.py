@@ -6,15 +6,13 @@ from typing import Any
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from raftfast.runs.live.machine import (
+from raftfast.runs.live.machine import Raft, Ready, Role
+from raftfast.runs.live.messages import (
     AppendRequest,
     AppendResponse,
     Message,
     PreVoteRequest,
     PreVoteResponse,
-    Raft,
-    Ready,
-    Role,
     VoteRequest,
     VoteResponse,
 )

@@ -10,18 +10,18 @@ from raftfast import Scenario
 from raftfast.core import constants
 from raftfast.core.primitives.functions import make_packet
 from raftfast.runs.engine_config import engine_config
-from raftfast.runs.live.machine import (
+from raftfast.runs.live.machine import Raft, Ready
+from raftfast.runs.live.messages import (
+    COUNT_MAX,
     AppendRequest,
     AppendResponse,
     Message,
     PreVoteRequest,
     PreVoteResponse,
-    Raft,
-    Ready,
     VoteRequest,
     VoteResponse,
+    from_packet,
 )
-from raftfast.runs.live.messages import COUNT_MAX, from_packet
 from tests.support.machines import MS, NOW, candidate, expire, server
 
 

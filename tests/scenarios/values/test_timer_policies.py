@@ -3,7 +3,8 @@
 import pytest
 
 from raftfast.core import constants
-from raftfast.runs.live.machine import AppendRequest, Raft, VoteRequest, VoteResponse
+from raftfast.runs.live.machine import Raft
+from raftfast.runs.live.messages import AppendRequest, VoteRequest, VoteResponse
 from raftfast.scenarios.values.timer_policies import policy, ranges
 from tests.support.machines import MS, candidate, server
 

@@ -49,8 +49,6 @@ def _size_text(size_bytes: float) -> str:
 
 
 def _memory_bytes(trials: int, jobs: int | None) -> float:
-    if (
-        trials * _TRIAL_BYTES <= _ALWAYS_ALLOWED_BYTES
-    ):  # Reading the limits would slow a short run down.
-        return _ALWAYS_ALLOWED_BYTES
+    if trials * _TRIAL_BYTES <= _ALWAYS_ALLOWED_BYTES:
+        return _ALWAYS_ALLOWED_BYTES  # Reading the limits would slow a short run down.
     return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_ALLOWED_BYTES)

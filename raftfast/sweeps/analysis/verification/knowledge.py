@@ -13,7 +13,7 @@ from functools import cached_property
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.array_types import Bools, Floats
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.runs.long_run.limit import lost_leases_max
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time, needless_max
@@ -147,6 +147,10 @@ class Knowledge:
         failed = [column for column, _ in self.failed_columns.most_common()]
         return list(dict.fromkeys([*failed, *self.setup.clusters.extremes]))
 
+    def stage(self, cell: Cell) -> int:
+        stage: int = self.stages.item(cell)  # Comparing numpy's integers with a `Stage` is slow.
+        return stage
+
     def has_failed(self, row: int) -> bool:
         """Return whether a row fails a constraint or a measurement. This ignores the rules."""
         is_unstable = self._worst_severities[row] > 0
@@ -232,11 +236,14 @@ class Knowledge:
         low = np.where(is_precise, low, value - reach)
         return self._costs_of(Estimates(value, low, np.where(is_precise, high, value + reach)))
 
-    def scaled(self, values: Floats) -> Floats:
-        """Put values of a measured metric on the scale of the decision."""
-        if is_time(self.setup.question.by):
-            return np.asarray(np.log(np.maximum(values, TIME_MIN_MS)))
+    def signed(self, values: Floats) -> Floats:
+        """Return values of a measured metric with the sign that makes smaller ones better."""
         return -values if self.setup.question.largest else values
+
+    def scaled(self, signed: Floats) -> Floats:
+        """Put `signed` values on the scale of the decision, which keeps their order."""
+        is_ratio = is_time(self.setup.question.by)
+        return np.asarray(np.log(np.maximum(signed, TIME_MIN_MS))) if is_ratio else signed
 
     @cached_property
     def _stored_costs(self) -> Costs:
@@ -260,7 +267,7 @@ class Knowledge:
         row, column = cell
         if stage == Stage.CONFIRMED:
             self.confirmed[cell] = evidence
-        elif stage <= self.stages[cell]:
+        elif stage <= self.stage(cell):
             return
         else:
             self.stages[cell] = stage
@@ -305,14 +312,14 @@ class Knowledge:
         has_news = (confirmed.run and confirmed.run.elections) or not confirmed.meets(
             self.needless_max
         )
-        if has_news or self.stages[cell] < Stage.PRECISE:
+        if has_news or self.stage(cell) < Stage.PRECISE:
             return confirmed
         return latest if latest.expectation else None
 
     def _put(self, cell: Cell) -> None:
         """Copy a cell's values to the metric and the constraints."""
         values = self.values[cell]
-        is_final = self.stages[cell] == Stage.PRECISE or cell in self.confirmed
+        is_final = self.stage(cell) == Stage.PRECISE or cell in self.confirmed
         self.is_open[cell] = False
         for limit in self.stall_limits:
             value = _copy(values, limit.constraint.column, limit.estimates, cell)
@@ -320,11 +327,11 @@ class Knowledge:
                 continue
             (is_met,) = limit.constraint.holds([value])
             # A wrong pass is found if the row ever wins, whereas a wrong failure is not.
-            widening = 1 if is_met or self.stages[cell] < Stage.ROUGH else _WIDENING
+            widening = 1 if is_met or self.stage(cell) < Stage.ROUGH else _WIDENING
             is_doubtful = not is_final and bool(is_open(limit.constraint, values, widening))
             self.is_open[cell] |= is_doubtful
             limit.is_met[cell] = is_met or is_doubtful
-        if self.is_metric_measured and self.stages[cell] >= Stage.ROUGH:
+        if self.is_metric_measured and self.stage(cell) >= Stage.ROUGH:
             self._put_metric(cell)
 
     def _put_metric(self, cell: Cell) -> None:
@@ -332,7 +339,7 @@ class Knowledge:
         estimates = self.setup.readings.estimates
         value = self._measured[cell] = _copy(self.values[cell], question.by, estimates, cell)
         best_end = estimates.high if question.largest else estimates.low
-        self._lowest[cell] = value if self.stages[cell] == Stage.PRECISE else best_end[cell]
+        self._lowest[cell] = value if self.stage(cell) == Stage.PRECISE else best_end[cell]
         if self.setup.bounds:
             self.setup.bounds.test(cell, value + _REFUTING_WIDTHS * (estimates.high[cell] - value))
 
@@ -374,10 +381,10 @@ class Knowledge:
         )
         for limit in self.stall_limits:
             if limit.constraint.column == NEEDLESS and limit.is_upper:
-                limit.is_met[rows, column] = False
+                limit.is_met[rows, column] = self._meets_limits[rows] = False
                 for numbers in limit.estimates:
                     numbers[rows, column] = rates
-        self._update(rows)
+        self._worst_severities[rows] = np.maximum(self._worst_severities[rows], rates)
 
     def _judge_leases(self, cell: Cell, per_month: float) -> None:
         row, column = cell
@@ -386,7 +393,7 @@ class Knowledge:
         is_near = limit / _ROUGH_LEASES_FACTOR < per_month < limit * _ROUGH_LEASES_FACTOR
         failures = self._lease_failures.setdefault(row, {})
         failures.pop(column, None)  # This was a smaller sample.
-        if is_near and self.stages[cell] < Stage.PRECISE:
+        if is_near and self.stage(cell) < Stage.PRECISE:
             self.is_open[cell] = True
         elif per_month > limit:
             failures[column] = LostLeases(per_month, current, column)
@@ -394,7 +401,7 @@ class Knowledge:
         if failures:
             self.lost_leases[row] = max(failures.values())
 
-    def _update(self, rows: slice | list[int] | Ints) -> None:
+    def _update(self, rows: slice | list[int]) -> None:
         passes = self.defects[rows] == 0
         for limit in self.setup.readings.limits:
             passes &= limit.is_met[rows]

@@ -74,15 +74,19 @@ def rival_needs(known: Knowledge) -> list[Need]:
         pilots = setup.bounds.pilots(may_win)
         if pilots:
             return [Need(Topic.CLUSTER, row, column, Stage.ROUGH) for row, column in pilots]
-    costs = known.scaled(known.hopes()) if known.is_metric_measured else known.costs().values
+    costs = known.signed(known.hopes()) if known.is_metric_measured else known.costs().values
     hopes = np.where(may_win[:, None], costs, np.inf)
     leaders = hopes.argmin(axis=0)
     if needs := _leader_needs(known, may_win, hopes, leaders.tolist()):
         return needs
 
+    expected = hopes
+    if known.is_metric_measured:
+        hopes = known.scaled(hopes)
+        expected = known.scaled(known.signed(known.expected()))
     best = hopes[leaders, np.arange(leaders.size)]
     regrets = hopes - best
-    expected = known.scaled(known.expected()) - best if known.is_metric_measured else regrets
+    expected = expected - best
     worst_regrets = regrets.max(axis=1)
     first = int(worst_regrets.argmin())
     if not (needs := _rival_needs(known, may_win, first, expected)):
@@ -198,7 +202,7 @@ def _time_needs(known: Knowledge, row: int, columns: Sequence[int]) -> list[Need
     bounds = known.setup.bounds
     needs = []
     for column in columns:
-        stage = known.stages[row, column]
+        stage = known.stage((row, column))
         if stage == Stage.PRECISE:
             continue
         if bounds and bounds.may_sharpen[row, column]:
@@ -226,7 +230,7 @@ def _likely_failure_needs(known: Knowledge, may_win: Bools, row: int) -> list[Ne
             continue
         if known.is_open[row, column]:
             return _larger_samples(known, row, [column])
-        if known.stages[row, column] == Stage.NONE and known.is_usable[row, column]:
+        if known.stage((row, column)) == Stage.NONE and known.is_usable[row, column]:
             is_untested = may_win & ~may_pass & (known.stages[:, column] == Stage.NONE)
             median = known.setup.dominance.median_above(row, is_untested)
             return _cells(known, median, [column], known.first_stage)
@@ -357,5 +361,5 @@ def _cells(known: Knowledge, row: int, columns: Iterable[int], stage: Stage) -> 
     if stage == Stage.CONFIRMED:
         due = [column for column in columns if (row, column) not in known.confirmed]
     else:
-        due = [column for column in columns if known.stages[row, column] < stage]
+        due = [column for column in columns if known.stage((row, column)) < stage]
     return [Need(Topic.CLUSTER, row, int(one), stage) for one in due if known.is_usable[row, one]]

@@ -12,9 +12,8 @@ class Tracer:
     def __init__(self, timeouts: Timeouts, network: Network, safety: Safety) -> None:
         self.timeouts = timeouts
         self.nodes = self.timeouts.nodes
-        self.network = network
-        self.raft = self.network.raft
-        self.trace_buffer = self.network.trace_buffer
+        self.raft = network.raft
+        self.trace_buffer = network.trace_buffer
         self.safety = safety
 
     def trace_changes(self, server: int, now: int) -> None:

@@ -11,37 +11,22 @@ from .custom_timeouts import CustomTimeouts
 class RuleArguments:
     """Builds the arguments of a rule. The packets that it gets carry no notes."""
 
-    def __init__(self, strategy: CustomTimeouts) -> None:
+    def __init__(self, strategy: CustomTimeouts, caller: Any) -> None:
+        """Get the objects that the core cannot import from a `RuleCaller`."""
         self.strategy = strategy
         self.raft = strategy.raft
-        self.log_lengths = integers(self.raft.nodes)
-        self.distinct_logs = 0
-        self.server_type: Any = None
-        self.request_type: Any = None
-        self.response_type: Any = None
-        self.set_type: Any = None
-        self.no_voters: Any = None
-        self.method_names: Any = None
-        self.role_names: Any = None
-        self.server_ids: Any = None
-        self.priorities: Any = None
-        self.divide_exactly: Any = None
-
-    def connect(self, caller: Any) -> None:
-        """Get the objects that the core cannot import from a `RuleCaller`."""
-        self.server_type = caller.server_type
-        self.request_type = caller.request_type
-        self.response_type = caller.response_type
-        self.set_type = caller.set_type
-        self.no_voters = self.set_type()
-        self.method_names = caller.method_names
-        self.role_names = caller.role_names
-        self.server_ids = caller.server_ids
-        self.priorities = caller.priorities
-        self.divide_exactly = caller.divide_exactly
+        self.server_type: Any = caller.server_type
+        self.request_type: Any = caller.request_type
+        self.response_type: Any = caller.response_type
+        self.set_type: Any = caller.set_type
+        self.no_voters: Any = self.set_type()
+        self.method_names: Any = caller.method_names
+        self.role_names: Any = caller.role_names
+        self.server_ids: Any = caller.server_ids
+        self.priorities: Any = caller.priorities
+        self.divide_exactly: Any = caller.divide_exactly
         self.distinct_logs = len(caller.log_lengths)
-        for i in range(self.distinct_logs):
-            self.log_lengths[i] = int(caller.log_lengths[i])
+        self.log_lengths = integers(caller.log_lengths)
 
     def server(
         self, method: int, server: int, response: int, now: int, u: float, actions: Any

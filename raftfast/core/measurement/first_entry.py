@@ -83,9 +83,6 @@ class FirstEntry:
         end = self.server_queue.persist_entry(server, now)
         if end > now:
             self.disks.write_entries(server, end, now)
-            if self.trace_buffer.enabled:
-                term = self.raft.term[server]
-                self.trace_buffer.record(now, TRACE_WRITE, server, NONE, 0, term, 0, end)
         return end
 
     def abort_writes(self, now: int) -> None:

@@ -156,19 +156,17 @@ class FirstTimers:
         at = self.start_special(server, now, True, self.restart_fast_forward)
         self.timeouts.set_due(server, at if at > now else now)
 
-    def start_leader(self, server: int, at: int) -> None:
-        """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
+    def start_leader(self, server: int, broadcast: int) -> None:
+        """Start the timer of a leader that sent its last heartbeat at `broadcast` (ns)."""
         self.start_stopped(server)
         self.timeouts.kept_due[server] = 0
         self.timeouts.was_denied[server] = False
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
         self.timeouts.start_number[server] = server
-        due = self.clock.next_heartbeat(
-            server, self.timeouts.heartbeat_ns, True, at - self.timeouts.heartbeat_ns
-        )
+        due = self.clock.next_heartbeat(server, self.timeouts.heartbeat_ns, True, broadcast)
         self.timeouts.due[server] = due if due > 0 else 0
         # If the leader steps down, its free-running timer will need a last contact time.
-        self.free_running.last_contact[server] = at - self.timeouts.heartbeat_ns
+        self.free_running.last_contact[server] = broadcast
         self.free_running.slow_until[server] = 0
         if self.timeouts.dynatune.enabled and self.timeouts.nodes > 1:
             at = self.timeouts.dynatune.schedule(server, self.clock.rate[server])

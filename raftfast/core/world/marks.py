@@ -131,7 +131,7 @@ class Marks:
         if not self.is_plain(chance, end):
             marked = self.first(key, chance, max(begin, PLAIN_DRAWS))
             until = min(end, marked if limit > chance else PLAIN_DRAWS)
-        found = self.rng.first_rare(key, begin, until, 1, self.threshold(limit), 0)
+        found = self.rng.first_rare(key, begin, until, self.threshold(limit), 0)
         return found if found < until else marked
 
     @inline
@@ -158,5 +158,5 @@ class Marks:
         until = min(end, marked if limit < TAIL_BEGIN else PLAIN_DRAWS)
         if begin >= until:
             return marked
-        found = self.rng.first_rare(key, begin, until, 1, RANDOM_END - 1 - limit, MASK_64)
+        found = self.rng.first_rare(key, begin, until, RANDOM_END - 1 - limit, MASK_64)
         return found if found < until else marked

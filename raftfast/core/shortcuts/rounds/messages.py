@@ -150,7 +150,7 @@ class LaneRoundMessages:
 
     @inline
     def time_of(self, place: Ints, began_at: Ints) -> Ints:
-        """Return the time of arrival in a result of `find_place`."""
+        """Return the time of arrival in a result of `place_of`."""
         return pick(place < LATE, began_at + (place >> COMPETITOR_BITS), LATE)
 
     def has_unknown_order(self, competitor: int, at: Ints) -> Mask:

@@ -55,6 +55,7 @@ from raftfast.comparisons.result import (
     judge_sides,
 )
 from raftfast.comparisons.sides import Trials
+from raftfast.comparisons.simulations.sweep_points import compare_points
 from raftfast.comparisons.simulations.variants import full_reference
 from raftfast.errors import InputError, Notice
 from raftfast.runs.api import run
@@ -71,7 +72,6 @@ from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import full_metric
 lazy from raftfast.benchmarks.comparison import compare_benchmark_files
 lazy from raftfast.comparisons.running_clusters import with_running_clusters
-lazy from raftfast.comparisons.simulations.sweep_points import compare_points
 lazy from raftfast.sweeps.results import SweepResult
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]

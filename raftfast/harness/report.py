@@ -8,6 +8,7 @@ import numpy as np
 from raftfast._util.wording import counted, decimals, duration, joined, percent
 from raftfast.comparisons.elections import CENSORED, further_column
 from raftfast.comparisons.failovers import Failovers
+from raftfast.comparisons.result import Compared
 from raftfast.output.reports.compare.elections import INCIDENT_NAMES, FilesReport, defects, row_noun
 from raftfast.output.reports.document import (
     Chart,
@@ -24,7 +25,6 @@ from raftfast.readers.method import LEADER_CHANGED, RESTARTS
 from raftfast.statistics.intervals import PERCENTILES
 from raftfast.statistics.summary import histogram
 lazy from raftfast.checks.verdict import Verdict
-lazy from raftfast.comparisons.result import Compared
 lazy from raftfast.output.plots.elections import draw_measured
 
 _BARS = 10

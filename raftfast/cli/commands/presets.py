@@ -10,8 +10,8 @@ from raftfast.cli.output import show
 from raftfast.cli.scenario_options import complete_preset
 from raftfast.output import formats
 from raftfast.output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
-lazy from raftfast.scenarios import preset
-lazy from raftfast.scenarios.preset import SHORT_NAMES, VALIDATIONS, About
+from raftfast.scenarios import preset
+from raftfast.scenarios.preset import SHORT_NAMES, VALIDATIONS, About
 lazy from raftfast.scenarios.scenario import Scenario
 lazy from raftfast.scenarios.systems import round_trips
 

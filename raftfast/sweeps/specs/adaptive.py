@@ -8,8 +8,8 @@ from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.schema import check_value
 from raftfast.scenarios.simulated import Simulated
 from raftfast.statistics.metric import single_metric
+from raftfast.statistics.uncensored import WITH_INTERVAL
 lazy from raftfast.statistics.histograms.rows import METRICS, RATES
-lazy from raftfast.statistics.uncensored import WITH_INTERVAL
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01

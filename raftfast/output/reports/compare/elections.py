@@ -1,7 +1,5 @@
 """The reports that compare sets of measured elections with each other."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator, Sequence
@@ -19,6 +17,7 @@ from raftfast.comparisons.elections import (
     further_column,
 )
 from raftfast.comparisons.measurements.election_rows import DEFAULT_REQUEST
+from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.result import Compared, can_estimate
 from raftfast.comparisons.verdicts import round_up_trials
 from raftfast.output.plots.quantity import Quantity
@@ -37,12 +36,11 @@ from raftfast.output.reports.document import (
 from raftfast.output.reports.metrics import CORRECTION_NOTE, need_correction_note, short_metric_name
 from raftfast.readers.method import Method
 from raftfast.statistics.metric import Metric
+from raftfast.statistics.quantiles import Sample
 from raftfast.statistics.summary import histogram
 lazy from raftfast.checks.result import CheckResult
-lazy from raftfast.comparisons.metric_rows import Comparison
 lazy from raftfast.output.plots.elections import draw_measured, draw_measured_in_rows
 lazy from raftfast.output.plots.many_sides import MANY_SIDES
-lazy from raftfast.statistics.quantiles import Sample
 
 _BINS = 12
 _OTHER_COLUMNS = 52

@@ -20,12 +20,12 @@ from raftfast.comparisons.verdicts import SIGNIFICANT, excludes_zero
 from raftfast.output.reports.descriptions import describe
 from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
 from raftfast.readers.reading import readings
+from raftfast.statistics.differences import Difference
 from raftfast.statistics.intervals import trials_for
 lazy from raftfast.comparisons.measurements.best_fit import Fit
 lazy from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
 lazy from raftfast.comparisons.measurements.misfit import Explanation
 lazy from raftfast.output.plots.elections import draw_measured
-lazy from raftfast.statistics.differences import Difference
 
 _CELL_WIDTH = 10
 _CSV_HEADER = (

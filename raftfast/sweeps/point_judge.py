@@ -16,7 +16,6 @@ from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
-from raftfast.runs.long_run.own_faults import scenario_crashes
 from raftfast.runs.long_run.rate import MonthlyRate
 from raftfast.runs.long_run.stall_tolerance import tolerated_stall_ms
 from raftfast.runs.long_run.stalls import assumed_stalls, faultless_with_stalls
@@ -30,7 +29,7 @@ from raftfast.scenarios.systems.problems import Severity
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.variations.shared_faults import without_fault
 from .specs.spec import Spec
-from .stalling_clusters import seeded_scenario, stored_crashes, stored_stalls
+from .stalling_clusters import point_crashes, seeded_scenario, stored_stalls
 from .storage.meta_table import STALL_METRICS, StallRecord
 from .storage.stall_columns import allows_rough
 from .subjects import point_subject
@@ -135,17 +134,12 @@ class PointJudge:
         return faultless_with_stalls(scenario, stored_stalls(self.options))
 
     def _measure(self, scenario: Scenario, stage: Stage, limit: float, share: float) -> Evidence:
-        crashes = stored_crashes(self.options) if self.options else None
-        if crashes is None:
-            crashes = scenario_crashes(scenario)
+        crashes = point_crashes(self.options, scenario)
         cluster = self._running(scenario)
         precision = self._precision(cluster, stage)
-        if self.has_stalls:
-            return ClusterJudge(cluster, crashes, precision).measure(
-                _EFFORTS[stage], limit, share=share
-            )
-        if stage not in (Stage.ROUGH, Stage.PRECISE):
-            judge = ClusterJudge(cluster, crashes, precision, assumed_stalls(cluster))
+        if self.has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
+            stalls = None if self.has_stalls else assumed_stalls(cluster)
+            judge = ClusterJudge(cluster, crashes, precision, stalls)
             return judge.measure(_EFFORTS[stage], limit, share=share)
         # The assumed pauses would make the long trials that time the failovers many times slower.
         evidence = ClusterJudge(cluster, crashes, precision).measure(_EFFORTS[stage])

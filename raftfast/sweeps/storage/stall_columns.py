@@ -130,9 +130,9 @@ class StallColumns:
         Unless the sweep has measured all points, only those that this query has `measured` count,
         so that the result does not depend on earlier queries.
         """
+        _, records, problems = self.stored()
         if self.is_stored_only:
-            return self._store.meta.first_stall_problem()
-        problems = self.stored().problems
+            measured = sorted(problems.keys() - records.keys())
         return next((problems[point] for point in measured if point in problems), "")
 
     def count_missing(self) -> int:

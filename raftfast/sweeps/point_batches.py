@@ -11,6 +11,7 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from itertools import batched
 
 from .specs.spec import Spec
 
@@ -31,7 +32,7 @@ class PointBatches:
         batches_wanted = _BATCHES_PER_WORKER * max(1, workers)  # Dask may have no worker just now.
         size_max = _POINTS_MAX if are_quick else 1
         size = min(math.ceil(len(points) / batches_wanted), size_max)
-        self._waiting = deque(_divided(points, max(1, size)))
+        self._waiting = deque(batched(points, max(1, size), strict=False))
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -47,12 +48,8 @@ class PointBatches:
     def hand_back(self, batch: Sequence[int], finished: int) -> None:
         """Queue the points of a batch that follow the `finished` ones, before all other points."""
         # Neighbouring points tend to be equally slow, so this many will fit into a batch again.
-        smaller_batches = _divided(batch[finished:], finished)
+        smaller_batches = list(batched(batch[finished:], finished, strict=False))
         self._waiting.extendleft(reversed(smaller_batches))
-
-
-def _divided(points: Sequence[int], size: int) -> list[Sequence[int]]:
-    return [points[start : start + size] for start in range(0, len(points), size)]
 
 
 def run_first_points[Returned](

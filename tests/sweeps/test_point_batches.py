@@ -82,7 +82,7 @@ def test_each_worker_gets_several_batches(points, workers, size):
 
 def test_slow_points_run_alone():
     batches = PointBatches(list(range(20)), workers=1, are_quick=False)
-    assert list(batches) == [[point] for point in range(20)]
+    assert list(batches) == [(point,) for point in range(20)]
     assert not list(PointBatches([], workers=1, are_quick=True))
 
 
@@ -106,7 +106,7 @@ def test_a_batch_takes_at_most_a_second_or_one_point(clock, point_s):
 def test_the_rest_of_a_slow_batch_is_shared_among_the_workers():
     batches = PointBatches(list(range(28)), workers=1, are_quick=True)
     batches.hand_back(next(batches), finished=2)
-    assert list(batches)[:4] == [[2, 3], [4, 5], [6], [7, 8, 9, 10, 11, 12, 13]]
+    assert list(batches)[:4] == [(2, 3), (4, 5), (6,), (7, 8, 9, 10, 11, 12, 13)]
 
 
 @pytest.mark.parametrize("jobs", [1, pytest.param(3, marks=pytest.mark.slow)])

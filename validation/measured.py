@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast.comparisons.measurements.election_files import read_files
 from raftfast.comparisons.measurements.fit import single_times
 

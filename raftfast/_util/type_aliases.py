@@ -3,6 +3,13 @@
 import os
 from collections.abc import Callable
 
+lazy import numpy as np
+lazy from numpy.typing import NDArray
+
+type Bools = NDArray[np.bool_]
+type Floats = NDArray[np.float64]
+type Ints = NDArray[np.int64]
+
 FilePath = str | os.PathLike[str]
 
 Progress = Callable[[int, int], None]

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 
 
 def holm(ps: Sequence[float]) -> list[float]:

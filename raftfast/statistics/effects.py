@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from .differences import ALPHA, UNKNOWN, Ends, critical_z
 
 VALUES_MAX = 1000

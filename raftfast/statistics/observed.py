@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from . import uncensored
 from .estimate import Estimate, between, share
 from .intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from .columns import COLUMNS, TIMES, Columns
 from .metric import RATE, Metric
 from .summary import RATES

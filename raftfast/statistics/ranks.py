@@ -5,7 +5,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 
 _EXACT_MAX = 100
 """The test is exact if a sample has at most this size, where the normal tails are too heavy.

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from raftfast._util.array_types import Floats, Ints
+from raftfast._util.type_aliases import Floats, Ints
 from .intervals import INTERVALS, PERCENTILES, Z, quantile_ranks, t_quantile
 
 IntervalEnds = list[float | None] | None

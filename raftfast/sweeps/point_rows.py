@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Floats, Ints
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.scenarios.simulated import Simulated
 from raftfast.statistics.columns import run_digest
 from raftfast.statistics.histograms import rows

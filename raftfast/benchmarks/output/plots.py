@@ -7,7 +7,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast._util.wording import shorten_all
 from raftfast.output.plots.checks import THRESHOLD_COLOUR, row_count, set_limits, verdict_colour
 from raftfast.output.plots.style import FAINT, new_figure, new_panels, style

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast.statistics.estimate import Estimate
 from raftfast.statistics.intervals import Z
 from .result import HistoryPoint, HistoryStep

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.statistics.differences import UNKNOWN, Difference, quotient
 from raftfast.sweeps.analysis.decision.cells import Cells
 from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid

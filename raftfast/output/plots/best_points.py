@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast._util.wording import number, shorten
 from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.short_keys import short_name

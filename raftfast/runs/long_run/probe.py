@@ -11,8 +11,8 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 
 from raftfast import engine
-from raftfast._util.array_types import Floats, Ints
 from raftfast._util.limits import ns
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.core import constants as c
 from raftfast.core.config import EngineConfig
 from raftfast.errors import RaftfastError

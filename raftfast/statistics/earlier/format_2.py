@@ -18,7 +18,7 @@ import zlib
 
 import numpy as np
 
-from raftfast._util.array_types import Ints
+from raftfast._util.type_aliases import Ints
 from raftfast.core import constants
 from raftfast.statistics.histograms.bins import LargeValues, series_starts
 from raftfast.statistics.histograms.histograms import Histograms

@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from raftfast import engine as engines
-from raftfast._util.array_types import Bools, Ints
+from raftfast._util.type_aliases import Bools, Ints
 
 _INDEX_BITS = 16
 

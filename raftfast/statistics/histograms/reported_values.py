@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from raftfast._util.array_types import Ints
+from raftfast._util.type_aliases import Ints
 from raftfast.core.constants import EXACT_END
 from raftfast.statistics.columns import COLUMNS, Columns, smallest
 from raftfast.statistics.intervals import PERCENTILES

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast.sweeps.filters import order
 from raftfast.sweeps.specs.axes import are_numbers, comparable, round_to_12_digits
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Floats, Ints
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from raftfast.sweeps.storage.point_table import ROUGH

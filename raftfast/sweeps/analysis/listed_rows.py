@@ -10,7 +10,7 @@ from itertools import islice
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Ints
+from raftfast._util.type_aliases import Bools, Ints
 from .decision.configurations import combination_numbers
 from .recommendation import SweepRecommendation
 

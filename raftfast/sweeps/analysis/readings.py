@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.errors import InputError
 from raftfast.runs.margins import shortest_used_ms
 from raftfast.scenarios.diagnostics.running_cluster import NOT_MEASURED, has_long_run

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from raftfast._util.array_types import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats
 from .bins import Bins, Span
 
 RELIABLE = 0.9

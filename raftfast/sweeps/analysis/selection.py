@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from raftfast._util.arguments import caller_origin
-from raftfast._util.array_types import Bools, Floats
 from raftfast._util.error_messages import hint
+from raftfast._util.type_aliases import Bools, Floats
 from raftfast.errors import InputError
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.keys.short_keys import resolve_key

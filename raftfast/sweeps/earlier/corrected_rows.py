@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 from raftfast.statistics.censoring import OPEN_RATES
 from raftfast.statistics.histograms.histograms import to_block
 from raftfast.statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistics

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools
+from raftfast._util.type_aliases import Bools
 from .limits import Limit
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from raftfast._util.array_types import Ints
+from raftfast._util.type_aliases import Ints
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import STRATEGY

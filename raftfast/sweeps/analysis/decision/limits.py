@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats
 from raftfast.sweeps.filters import Condition
 
 

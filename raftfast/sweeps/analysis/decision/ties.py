@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Floats, Ints
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.statistics.differences import ALPHA, critical_z
 
 

@@ -16,7 +16,7 @@ from itertools import combinations
 
 import numpy as np
 
-from raftfast._util.array_types import Floats, Ints
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.statistics.effects import Levels
 from raftfast.statistics.paired_effects import remaining_variance
 from .point_scores import PointScores

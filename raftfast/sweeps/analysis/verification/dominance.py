@@ -10,7 +10,7 @@ from functools import cached_property
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.scenarios.strategies.named_strategies import is_code
 from raftfast.scenarios.systems.settings import is_setting, whole_key
 from raftfast.sweeps.analysis.decision.configurations import combination_numbers

@@ -13,7 +13,7 @@ from functools import cached_property
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.runs.long_run.limit import lost_leases_max
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time, needless_max

@@ -16,8 +16,7 @@ import msgspec
 import numpy as np
 
 from raftfast import engine
-from raftfast._util.array_types import Bools, Floats
-from raftfast._util.type_aliases import Progress
+from raftfast._util.type_aliases import Bools, Floats, Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.statistics.metric import Metric

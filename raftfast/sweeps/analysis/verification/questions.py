@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, safest_of
 from raftfast.sweeps.analysis.listed_rows import (

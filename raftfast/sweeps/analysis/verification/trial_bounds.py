@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 import numpy as np
 
-from raftfast._util.array_types import Bools, Floats, Ints
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.runs.long_run.own_faults import times_failover
 from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.scenario import Scenario

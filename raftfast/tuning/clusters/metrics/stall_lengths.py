@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from raftfast._util.array_types import Floats
+from raftfast._util.type_aliases import Floats
 
 # The next three arrays are in multiples of the shortest stall that etcd counts.
 _GRID = np.geomspace(1, 400, 300)

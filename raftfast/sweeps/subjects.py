@@ -17,8 +17,8 @@ from raftfast.errors import InputError, RaftfastError
 from raftfast.runs.problem_rules import Claim, Depth, Subject
 from raftfast.runs.problems import warn_before_trials
 from raftfast.runs.repeatable import warn_if_unrepeatable
+from raftfast.scenarios.systems.caveats import tick_caveats
 from raftfast.statistics.histograms.histograms import Histograms
-from .heartbeats import first_rounded
 from .part import Part
 from .specs.spec import Spec
 
@@ -65,6 +65,20 @@ def _stored_trials(finished_trials: _FinishedTrials, point: int) -> Histograms |
         trials = finished_trials(point)
         return None if trials is None else trials.histograms()
     return None
+
+
+def first_rounded(spec: Spec) -> list[int]:
+    """Return the first point whose heartbeat interval is rounded, if any."""
+    if "timeouts.heartbeat_ms" not in spec.keys:
+        return []
+    # Look for ticks first, because reading all timeouts would take seconds in a large sweep.
+    tick_points = spec.distinct_points("timeouts.tick_ms")
+    if not any(spec.table("timeouts", point).tick_ms for point in tick_points):
+        return []
+    for point in spec.distinct_points("timeouts"):
+        if any(tick_caveats(spec.table("timeouts", point), {})):
+            return [point]
+    return []
 
 
 def distinct_points(spec: Spec) -> list[int]:

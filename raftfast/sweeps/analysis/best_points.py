@@ -427,11 +427,8 @@ def _deciding_values(
     for row_filter in result.conditions(where):
         if row_filter.column not in STALL_COLUMNS:
             continue
-        metric = Metric.of(row_filter.column).column
-        for point, values in result._measurements.deciding_values(row_filter, points).items():
-            for name, value in zip(STALL_COLUMNS, values, strict=True):
-                if Metric.of(name).column == metric:
-                    cells.setdefault(point, {})[name] = value
+        for point, precise in result._measurements.deciding_values(row_filter, points).items():
+            cells.setdefault(point, {}).update(precise)
     return cells
 
 

@@ -21,13 +21,7 @@ from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.filters import Condition
-from raftfast.sweeps.point_judge import (
-    PointJudge,
-    Stage,
-    stall_outcome,
-    stall_values,
-    stored_evidence,
-)
+from raftfast.sweeps.point_judge import PointJudge, Stage, stall_outcome, stored_evidence
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.stalling_clusters import EqualClusters
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, StallRecord
@@ -117,20 +111,10 @@ class Measurements:
                 results = zip(batch, runs.results(tasks), strict=True)
                 yield {point: stall_outcome(evidence, stage) for point, evidence in results}
 
-    def verdicts(
-        self, constraint: Condition, points: Sequence[int], progress: Progress | None
-    ) -> dict[int, bool]:
-        """Decide a constraint precisely for the points whose rough values leave it open."""
-        position = STALL_COLUMNS.index(constraint.column)
-        verdicts = {}
-        for point, values in self.deciding_values(constraint, points, progress).items():
-            (verdicts[point],) = constraint.holds([values[position] if values else None])
-        return verdicts
-
     def deciding_values(
         self, constraint: Condition, points: Sequence[int], progress: Progress | None = None
-    ) -> dict[int, list[float]]:
-        """Return precise STALL_COLUMNS for these points if a constraint needs them."""
+    ) -> dict[int, dict[str, float | None]]:
+        """Return a constraint's precise metric, by column, where a rough value leaves it open."""
         if self._stalls.is_final:
             return {}
         rough = list(compress(points, self._stalls.are_rough(points)))
@@ -138,10 +122,13 @@ class Measurements:
         doubtful = list(compress(rough, is_open(constraint, values)))
         with self.session(progress):
             results = self.results([measuring(point, Stage.PRECISE) for point in doubtful])
-        return {
-            point: [] if evidence.flaw else stall_values(evidence)
-            for point, evidence in zip(doubtful, results, strict=True)
-        }
+        metric = Metric.of(constraint.column).column
+        names = metric, f"{metric}.low", f"{metric}.high"
+        cells: dict[int, dict[str, float | None]] = {}
+        for point, evidence in zip(doubtful, results, strict=True):
+            numbers = [None] * 3 if evidence.flaw else evidence.figures._estimate(metric)[:3]
+            cells[point] = dict(zip(names, numbers, strict=True))
+        return cells
 
     def _recalled(self, task: Task, record: StallRecord | None) -> Any:
         """Return a task's result if an earlier query or an export has it, and otherwise None."""

@@ -5,11 +5,9 @@ A key's *effect* is the change in the metric, `ranking.by`, from the key's best 
 one effect. A *point* is one simulated combination of values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from raftfast._util.wording import between, counted, decimals, joined, number, signed
 from raftfast.comparisons.metrics import is_rate
@@ -20,12 +18,10 @@ from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
 from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
+from raftfast.sweeps.analysis.importance import Importance
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.export import as_text
-lazy from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
-
-if TYPE_CHECKING:
-    from raftfast.sweeps.analysis.importance import Importance
 
 _HAZARDS = ("network.", "node.", "scenario.writes_per_s")
 _UNSURE = "~"

@@ -591,15 +591,15 @@ def _groups(
 ) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    Every finished point belongs to a group, but `Group.points` lists only those in `points`. With
-    `per`, the second list has each group's places that meet the `key_filters`, ranked or not.
+    Every finished point belongs to a group, but `Group.points` lists only those in `points`. The
+    second list has each group's places that meet the `key_filters`, ranked or not.
     Raises InputError if there are more groups than a table can show.
     """
-    if not per:
-        return [Group({}, points)], []
-    if not result["point"].size:
-        return [], []
     meets, (_point_numbers, *columns) = result.table.meet(key_filters, names=per)
+    if not per:
+        return [Group({}, points)], [np.flatnonzero(meets)]
+    if not meets.size:
+        return [], []
     has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
     bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX
     bins_of_keys = [Bins.of(values, bins_max) for values in columns]
@@ -693,10 +693,9 @@ def _frontiers(
     ys[np.isin(finished, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []
-    for number, group in enumerate(groups):
+    for group, considered in zip(groups, places, strict=True):
         points = seconds = np.array(group.points, dtype=np.int64)
         if query.conditions:
-            considered = places[number] if places else _meeting(result, query.key_filters)
             passing_xs = np.where(np.isin(finished, points), xs, np.nan)
             points, seconds = worst_points(result, query.conditions, considered, [passing_xs, ys])
             group.points = points.tolist()
@@ -713,8 +712,3 @@ def _frontiers(
                 non_dominated.append(point)
         frontiers.append(non_dominated)
     return frontiers
-
-
-def _meeting(result: SweepColumns, key_filters: Sequence[Condition]) -> NDArray[np.intp]:
-    meets, _ = result.table.meet(key_filters)
-    return np.flatnonzero(meets)

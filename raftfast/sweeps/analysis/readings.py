@@ -148,7 +148,10 @@ def read_results(result: SweepColumns, question: Question, points: Ints) -> Read
     cells = Cells(result, points, question.censored_max)
     limits = [cells.limit(constraint) for constraint in question.constraints]
     states = cells.states(question.by)
-    _mark_unmeasured(_lacks_long_run(result, points), states, limits)
+    is_unmeasured = _lacks_long_run(result, points)
+    states[is_unmeasured] = State.NO_LONG_RUN
+    for limit in limits:  # An earlier release may have stored wrong values for these points.
+        limit.estimates.value[is_unmeasured] = np.nan
     estimates = cells.estimates(question.by)
     estimates.value[~_has_results(states) | (cells.censored == 1)] = np.nan
     floors_ms = np.zeros(points.shape[1])
@@ -189,12 +192,6 @@ def _lacks_long_run(result: SweepColumns, points: Ints) -> Bools:
         tables = (spec.table("timeouts", point) for point in points[is_point].tolist())
         lacks[is_point] = [not has_long_run(timeouts) for timeouts in tables]
     return lacks
-
-
-def _mark_unmeasured(is_unmeasured: Bools, states: Ints, limits: Sequence[Limit]) -> None:
-    states[is_unmeasured] = State.NO_LONG_RUN
-    for limit in limits:  # An earlier release may have stored wrong values for these points.
-        limit.estimates.value[is_unmeasured] = np.nan
 
 
 def _conditions(result: SweepColumns, over: Sequence[str] | None) -> list[str]:

@@ -39,7 +39,6 @@ class TrialBounds:
     """
 
     def __init__(self, spec: Spec, cells: Cells, points: Ints, metric: str, families: Ints) -> None:
-        self.metric = metric
         self._families = families
         self._factors = np.ones(families.max() + 1)
         # Choices vary only with the row, and conditions only with the column.

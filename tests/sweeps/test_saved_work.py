@@ -1,6 +1,7 @@
 """Large sweeps leave out work that would repeat itself, and their results stay the same."""
 
 import io
+import math
 
 import pytest
 
@@ -59,11 +60,12 @@ def test_equal_clusters_share_the_stall_metrics_that_each_has_alone(monkeypatch,
 @pytest.mark.slow
 @pytest.mark.parametrize("stalls", [None, STALLS])
 def test_a_recommendation_checks_no_cluster_twice(monkeypatch, stalls):
+    monkeypatch.setattr(cluster_runs, "_BATCH_S", math.inf)  # No task is handed out twice.
     calls = recorded(monkeypatch, cluster_runs, "_run")
     spec = etcd(range(500, 1100, 10), latency=[1, 150])
     with raftfast.sweep(spec, stalls=stalls, **ONE) as points:
         points.recommend()
-    tasks = [task for _, task in calls if task.function is PointJudge.measure]
+    tasks = [task for _, batch in calls for task in batch if task.function is PointJudge.measure]
     distinct = {(task.function, spec.simulated(task.point), task.arguments) for task in tasks}
     assert len(tasks) == len(distinct) > 2
 

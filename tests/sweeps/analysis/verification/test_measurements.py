@@ -26,9 +26,10 @@ def tasks(monkeypatch):
     names = []
     run = cluster_runs._run
 
-    def recorded(spec, task):
-        names.append(task.name)
-        return run(spec, task)
+    def recorded(judge, batch):
+        results = run(judge, batch)
+        names.extend(task.name for task in batch[: len(results)])
+        return results
 
     monkeypatch.setattr(cluster_runs, "_run", recorded)
     return names
@@ -133,7 +134,7 @@ def test_an_interrupt_keeps_the_finished_checks(tasks, swept, path, monkeypatch)
     execute(path, "DELETE FROM meta WHERE key = ?", (KEY,))
 
     def report(runs):
-        if runs._finished == 3:
+        if runs._finished >= 3:
             raise KeyboardInterrupt
 
     with monkeypatch.context() as patch, raftfast.SweepResult.open(path) as result:

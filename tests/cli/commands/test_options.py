@@ -139,7 +139,7 @@ CALLS = [
      {"trials": 9, "seed": 4, "is_measured": True}),
     (CHECK, "check --save b.json -j 3",
      {"baseline": None, "jobs": 3, "allow_changed": False, "allow_missing": False}),
-    ("api.history.history",
+    ("cli.commands.history.history",
      "history b a --metrics 'x, y,' --checks c.toml --column 2 --unit seconds --per host",
      {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2",
       "unit": "seconds", "per": "host"}),
@@ -151,8 +151,8 @@ CALLS = [
       "stall_ms": (1000, 2000), "variables": {"x": "a=b"}, "vary": {"y": ["1", "2"]},
       "until": "decided", "max_trials": 70, "band": 0.04, "output": "t.csv", "logs": "kept"}),
     ("runs.api.simulate", "run -n 9 -s 0 -j 3", {"scenario": NINE_TRIALS, "jobs": 3}),
-    ("runs.live.cluster.live", "live -p seed=6", {"seed": 6}),
-    ("runs.live.cluster.live", "live -p seed=6 -s 0", {"seed": 0}),
+    ("cli.commands.live.live", "live -p seed=6", {"seed": 6}),
+    ("cli.commands.live.live", "live -p seed=6 -s 0", {"seed": 0}),
 ]  # fmt: skip
 
 

@@ -66,11 +66,13 @@ class CorrectedRows:
             return self._store.columns(names)
         has_rates = not _OPEN_RATE_COLUMNS.isdisjoint(names)
         indicators = (*_INDICATORS, *_RATE_INDICATORS) if has_rates else _INDICATORS
+        if not self._store.meta.is_outdated():
+            indicators = ()
         means = [_MEAN_OF[name] for name in names if name in _MEAN_OF]
         wanted = list(dict.fromkeys([*names, *means, *indicators]))
         read = dict(zip(wanted, self._store.columns(wanted), strict=True))
         outdated = {}
-        if any(read["censored"]):
+        if indicators and any(read["censored"]):
             outdated = _outdated_rows(*(read[name] for name in _INDICATORS))
             if has_rates:
                 outdated |= _closed_rate_rows(*(read[name] for name in _RATE_INDICATORS))

@@ -28,6 +28,7 @@ from .knowledge import RATE, Knowledge
 
 _WASTE_DIVISOR = 8
 """A round also asks the runners-up, but adds at most this fraction to the answers of a kind."""
+_PRECISE_WASTE_DIVISOR = 64  # One precise answer often makes several others needless.
 _HARD_COLUMNS = 2  # A row is tried in this many conditions before its time is measured.
 _TIES_NAMED = 2
 _COUNTED_MAX = 8
@@ -95,7 +96,7 @@ def rival_needs(known: Knowledge) -> list[Need]:
             return unknown
         return _rival_needs(known, may_win, safest_of(near, regrets, known.preferences), expected)
     kind = needs[0].kind
-    for row in _runners_up(worst_regrets, _width(known, kind, len(needs))):
+    for row in _runners_up(worst_regrets, _width(known, needs[0], len(needs))):
         further = _rival_needs(known, may_win, row, expected)
         if not further:
             break
@@ -153,7 +154,7 @@ def _leader_needs(
         if not first:
             continue
         kind = first[0].kind
-        for row in _runners_up(hopes[:, column], _width(known, kind, counts[kind])):
+        for row in _runners_up(hopes[:, column], _width(known, first[0], counts[kind])):
             further = _step(known, may_win, row, [column])
             if not further:
                 break
@@ -180,9 +181,10 @@ def _step(known: Knowledge, may_win: Bools, row: int, columns: Sequence[int]) ->
     return cheap_needs or failure_needs or time_needs or _verdict_needs(known, row)
 
 
-def _width(known: Knowledge, kind: Hashable, count: int) -> int:
-    """Return how many runners-up may follow each of `count` questions of a kind."""
-    return known.answers[kind] // (_WASTE_DIVISOR * count)
+def _width(known: Knowledge, need: Need, count: int) -> int:
+    """Return how many runners-up may follow each of `count` questions of this kind."""
+    divisor = _PRECISE_WASTE_DIVISOR if need.stage == Stage.PRECISE else _WASTE_DIVISOR
+    return known.answers[need.kind] // (divisor * count)
 
 
 def _runners_up(costs: Floats, count: int) -> list[int]:

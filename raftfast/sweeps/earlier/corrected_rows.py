@@ -5,7 +5,7 @@ Their rows are computed again from the histograms. No release stores a restricte
 the mean.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -22,32 +22,25 @@ from raftfast.sweeps.storage.store import RowBlock, Store
 _MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}
 _INDICATORS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")
 _RATE_ENDS = [f"rate.{name}.{end}" for name in OPEN_RATES for end in ("low", "high")]
-_RATE_INDICATORS = ("point", "censored", "trials", *_RATE_ENDS)
+_RATE_INDICATORS = ("trials", *_RATE_ENDS)
 _OPEN_RATE_COLUMNS = {*_RATE_ENDS, *(f"rate.{name}" for name in OPEN_RATES)}
 _BLOCK = 200
 
 
-def _outdated_rows(*indicators: Sequence[Any]) -> dict[int, int]:
-    """Return the place and the point of each row with a censored trial from an earlier release.
-
-    Such a row has a maximum or, if no trial ended, lacks the lower end of an interval.
-    """
-    return {
-        place: point
-        for place, (point, censored, max_ms, low_ms) in enumerate(zip(*indicators, strict=True))
-        if censored and (max_ms is not None or low_ms is None)
-    }
-
-
-def _closed_rate_rows(points: Sequence[int], *indicators: Sequence[Any]) -> dict[int, int]:
-    """Return the place and the point of each row whose rates ignore its censored trials.
-
-    Such a row may be from an earlier release.
-    """
-    censored, trials, *ends = np.array(indicators, dtype=np.float64)
-    lower, upper = bounds_behind(np.array(ends[::2]), np.array(ends[1::2]), trials)
-    is_closed = (censored > 0) & (lower == upper).all(axis=0)
-    return {place: points[place] for place in np.flatnonzero(is_closed).tolist()}
+def _rows_to_correct(indicators: Mapping[str, Sequence[Any]]) -> dict[int, int]:
+    """Return the place and the point of each row with a censored trial from an earlier release."""
+    if not indicators or not any(indicators["censored"]):
+        return {}
+    numbers = {name: np.array(cells, dtype=np.float64) for name, cells in indicators.items()}
+    # Such a row has a maximum or, if no trial ended, lacks the lower end of an interval.
+    has_maximum = ~np.isnan(numbers["election_ms.max"])
+    is_earlier = has_maximum | np.isnan(numbers["election_ms.p99.9.low"])
+    if numbers.keys() >= set(_RATE_INDICATORS):
+        ends = np.array([numbers[name] for name in _RATE_ENDS])
+        lower, upper = bounds_behind(ends[::2], ends[1::2], numbers["trials"])
+        is_earlier |= (lower == upper).all(axis=0)  # The rates ignore the censored trials.
+    places = np.flatnonzero((numbers["censored"] > 0) & is_earlier).tolist()
+    return {place: indicators["point"][place] for place in places}
 
 
 class CorrectedRows:
@@ -64,18 +57,11 @@ class CorrectedRows:
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
         if self._places.keys().isdisjoint(names):  # Only statistics can need a correction.
             return self._store.columns(names)
-        has_rates = not _OPEN_RATE_COLUMNS.isdisjoint(names)
-        indicators = (*_INDICATORS, *_RATE_INDICATORS) if has_rates else _INDICATORS
-        if not self._store.meta.is_outdated():
-            indicators = ()
+        indicators = self._indicators(names)
         means = [_MEAN_OF[name] for name in names if name in _MEAN_OF]
         wanted = list(dict.fromkeys([*names, *means, *indicators]))
         read = dict(zip(wanted, self._store.columns(wanted), strict=True))
-        outdated = {}
-        if indicators and any(read["censored"]):
-            outdated = _outdated_rows(*(read[name] for name in _INDICATORS))
-            if has_rates:
-                outdated |= _closed_rate_rows(*(read[name] for name in _RATE_INDICATORS))
+        outdated = _rows_to_correct({name: read[name] for name in indicators})
         for name in self._places.keys() & names:
             cells = list(read[name])
             if name in _MEAN_OF:
@@ -105,14 +91,18 @@ class CorrectedRows:
             place = self._header.index(name)
             return [head[place] for head in stored.heads]
 
-        outdated = {}
-        if any(column("censored")):
-            outdated = _outdated_rows(*map(column, _INDICATORS))
-            outdated |= _closed_rate_rows(*map(column, _RATE_INDICATORS))
+        outdated = _rows_to_correct({name: column(name) for name in self._indicators(names)})
         for place, row in self._computed(outdated).items():
             numbers[place] = row
             cells[place] = list(map(_cell, names, row))
         return RowBlock(stored.heads, cells, numbers)
+
+    def _indicators(self, names: Sequence[str]) -> Sequence[str]:
+        """Return the columns that show in which rows these columns need a correction."""
+        if not self._store.meta.is_outdated():
+            return ()
+        has_rates = not _OPEN_RATE_COLUMNS.isdisjoint(names)
+        return _INDICATORS + _RATE_INDICATORS if has_rates else _INDICATORS
 
     def _computed(self, outdated: dict[int, int]) -> dict[int, Floats]:
         """Return the statistics for each place, and keep them until the file changes."""

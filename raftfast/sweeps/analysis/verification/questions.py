@@ -299,7 +299,8 @@ def _shown(
     everywhere = np.ones(decision.order.size, dtype=bool)
     rows = listed_rows(recommendation, similar, ROWS_ON_TERMINAL, named, everywhere)
     rejected = [row for row in rows if not decision.qualifies[row]]
-    on_terminal = [*rejected, *[row for row in rows if decision.qualifies[row]][:count]]
+    qualifying = [row for row in rows if decision.qualifies[row]]
+    on_terminal = rejected + qualifying[:count]
     further = listed_rows(recommendation, similar, count, named, everywhere)
     return on_terminal, list(dict.fromkeys([*on_terminal, *further]))
 

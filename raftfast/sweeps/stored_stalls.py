@@ -1,7 +1,6 @@
 """Keeps the stalls and crashes of a sweep in its results file, for the sweeps that continue it."""
 
 from collections.abc import Mapping
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +12,7 @@ from raftfast._util.type_aliases import FilePath
 from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.values.distributions import parse
 from .stalling_clusters import stored_crashes
-from .storage.opening import open_existing
+from .storage.opening import open_if_written
 
 
 class KeptLengths(dict[str, Any]):
@@ -64,10 +63,9 @@ def kept_stalls(
 def _stored_stalls(path: FilePath | None) -> dict[str, Any] | None:
     if path is not None and inherited_descriptor(path) is not None:
         return None  # The sweep refuses such a stream with a better message.
-    store = open_existing(path)
-    if store is None:
-        return None
-    with closing(store):
+    with open_if_written(path) as store:
+        if store is None:
+            return None
         stalls = store.meta.stalls()
         if not stalls or not store.meta.is_outdated():
             return stalls

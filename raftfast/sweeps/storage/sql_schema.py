@@ -71,14 +71,13 @@ SESSION = (
 """The columns of the `session` table."""
 
 
-def statements(header: Sequence[str]) -> list[str]:
-    """Return the SQL that creates the tables; `header` names the columns of the points' rows."""
-    return [
-        *_TABLES.split(";\n"),
-        result_table(header),
-        f"PRAGMA application_id = {APPLICATION}",
-        f"PRAGMA user_version = {FORMAT}",
-    ]
+def create_tables(db: sqlite3.Connection, header: Sequence[str]) -> None:
+    """Turn an empty database into a results file whose rows have the columns in `header`."""
+    for statement in _TABLES.split(";\n"):
+        db.execute(statement)
+    db.execute(result_table(header))
+    db.execute(f"PRAGMA application_id = {APPLICATION}")
+    db.execute(f"PRAGMA user_version = {FORMAT}")
 
 
 def result_table(header: Sequence[str]) -> str:
@@ -97,8 +96,7 @@ def stored_metrics(version: int) -> tuple[str, ...]:
 def objects(header: tuple[str, ...]) -> frozenset[tuple[Any, ...]]:
     """Return the rows that OBJECTS selects from a results file with these columns."""
     with closing(sqlite3.connect(":memory:")) as db:
-        for statement in statements(header):
-            db.execute(statement)
+        create_tables(db, header)
         return frozenset(db.execute(OBJECTS))
 
 

@@ -57,19 +57,6 @@ CREATE TABLE session (
   version TEXT NOT NULL, backend TEXT NOT NULL, machine TEXT NOT NULL);
 """
 
-SESSION = (
-    "id",
-    "started_at",
-    "elapsed_s",
-    "points",
-    "trials",
-    "workers",
-    "version",
-    "backend",
-    "machine",
-)
-"""The columns of the `session` table."""
-
 
 def create_tables(db: sqlite3.Connection, header: Sequence[str]) -> None:
     """Turn an empty database into a results file whose rows have the columns in `header`."""

@@ -73,21 +73,20 @@ class CorrectedRows:
         return [read[name] for name in names]
 
     def block(self, stored: RowBlock) -> RowBlock:
-        names = self._header[-stored.statistics.shape[1] :]
+        names = list(self._places)
         numbers = stored.statistics.copy()
         cells = [list(row) for row in stored.cells]
         for restricted_name, mean_name in _MEAN_OF.items():
-            restricted = names.index(restricted_name)
-            mean = names.index(mean_name)
+            restricted = self._places[restricted_name]
+            mean = self._places[mean_name]
             (places,) = np.isnan(numbers[:, restricted]).nonzero()
             numbers[places, restricted] = numbers[places, mean]
             for place in places.tolist():
                 cells[place][restricted] = cells[place][mean]
 
         def column(name: str) -> list[Any]:
-            if name in names:
-                place = names.index(name)
-                return [row[place] for row in cells]
+            if name in self._places:
+                return [row[self._places[name]] for row in cells]
             place = self._header.index(name)
             return [head[place] for head in stored.heads]
 

@@ -16,7 +16,6 @@ from zlib import crc32
 
 from raftfast.statistics.earlier.format_2 import samples_to_format_3, to_format_3
 from raftfast.statistics.histograms import rows
-from raftfast.statistics.histograms.rows import COUNTS
 from raftfast.sweeps.part import Part
 from raftfast.sweeps.storage.sql_schema import (
     FORMAT,
@@ -71,7 +70,7 @@ def _add_metrics(db: sqlite3.Connection) -> None:
 def _from_format_2(db: sqlite3.Connection) -> None:
     """Convert to format 3, which has different encodings for histograms, samples and checksums."""
     names = read_header(db)
-    head = names.index(COUNTS[-1]) + 1
+    head = names.index(rows.COUNTS[-1]) + 1
     _update(db, "result", ("checksum",), lambda row: (_row_checksum(row, names, head),))
     _update(db, "part", ("record", "checksum"), lambda row: _part(Part(*row[:-1]), row[-1]))
     trials = dict(db.execute("SELECT point, trials FROM result"))

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from raftfast.statistics.columns import BLOCK
-from raftfast.sweeps.plan import Plan, insert, join
+from raftfast.sweeps.plan import Plan, PointProgress, join
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
@@ -30,17 +30,17 @@ def test_joining_parts_incrementally_equals_joining_them_at_once(begin):
     made = [part._replace(elapsed_s=0.0) for part in Runner(spec).run(pieces).parts]
     whole, _ = join(made)
     for seed in range(4):
-        parts = []
+        point = PointProgress(0, spec.trials)
         for part in random.Random(seed).sample(made, len(made)):
-            joined = insert(parts, part, 0)
+            joined = point.add(part)
             assert joined.first <= part.first < joined.first + joined.trials
-        assert len(parts) <= 5
-        assert join(parts)[0] == whole
+        assert len(point.parts) <= 5
+        assert join(point.parts)[0] == whole
     # Finished trials are not joined with others.
-    parts = []
+    point = PointProgress(0, spec.trials, finished=BLOCK)
     for part in made:
-        insert(parts, part, BLOCK)
-    assert parts[0] == made[0]
+        point.add(part)
+    assert point.parts[0] == made[0]
 
 
 def test_the_last_point_is_not_split_into_tiny_parts():

@@ -127,8 +127,7 @@ def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds)
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})
-    work = estimate.StallWork({}, range(12))
-    assert estimate.stall_time(spec, work, workers) == (seconds, True)
+    assert estimate.stall_time(spec, {}, range(12), workers) == (seconds, True)
     assert len(set(timed)) == 2
 
 

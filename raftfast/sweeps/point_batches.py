@@ -10,7 +10,7 @@ batch. It stops when its time is up, and the remaining points are divided into s
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import batched
 
 from .specs.spec import Spec
@@ -22,7 +22,7 @@ _POINTS_MAX = 32  # Larger batches would save little, and would often exceed the
 _BATCHES_PER_WORKER = 4  # With fewer batches, the workers would finish unevenly.
 
 
-class PointBatches:
+class PointBatches(Iterator[Sequence[int]]):
     """An iterator over the batches that wait for a worker. `hand_back` refills it, even if empty.
 
     Quick points share batches, and otherwise each point has its own.
@@ -36,9 +36,6 @@ class PointBatches:
 
     def __len__(self) -> int:
         return len(self._waiting)
-
-    def __iter__(self) -> PointBatches:
-        return self
 
     def __next__(self) -> Sequence[int]:
         if not self._waiting:

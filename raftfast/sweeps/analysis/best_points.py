@@ -10,16 +10,16 @@ numbers of these points in ascending order.
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from raftfast._util.error_messages import Origin, reject_arguments
+from raftfast._util.type_aliases import Ints
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
 from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.statistics.intervals import trials_for
@@ -95,6 +95,7 @@ class Group:
         recommendation: The group's own recommendation, if it has one.
         second_points: On a frontier of configurations, the point from which each of `points` takes
             its second column.
+        places: The finished points that meet the filters on keys, as indices into the columns.
     """
 
     values: Mapping[str, Any]
@@ -104,10 +105,7 @@ class Group:
     region: Region | None = None
     recommendation: SweepRecommendation | None = None
     second_points: Mapping[int, int] = field(default_factory=dict)
-
-
-_PlacedGroups = Iterable[tuple[Group, NDArray[np.intp]]]
-"""Groups, each with the *places* of its finished points. A place is an index into the columns."""
+    places: Ints = field(default_factory=lambda: np.zeros(0, np.int64), compare=False)
 
 
 @dataclass(frozen=True)
@@ -339,22 +337,23 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
     layout = _Layout(result, query)
     where = query.where
     with result.unchanging():
-        has_ranges = query.seeks_best_per_group and _sampled_choices(result, query.per)
+        region_keys = _sampled_choices(result, query.per) if query.seeks_best_per_group else []
         points = []
-        if query.question is None or has_ranges:
+        if query.question is None or region_keys:
             _load_columns(result, query)
             points = ranked(result, query.by, largest=query.largest, where=where)
-        groups, places = _groups(result, points, query.per, query.key_filters)
-        region_keys = _add_regions(result, query, groups, places, points) if has_ranges else []
+        groups = _groups(result, points, query.per, query.key_filters)
+        if region_keys:
+            _add_regions(result, query, groups, region_keys, points)
         measured: dict[int, dict[str, Any]] = {}
         if query.question is not None:
-            measured = _recommend(result, query, groups, places)
+            measured = _recommend(result, query, groups)
         elif query.seeks_best_per_group:
             _add_alternatives(result, groups, query.by)
 
         candidates = [group.points for group in groups]
         if query.frontier is not None:
-            candidates = _frontiers(result, query, groups, places)
+            candidates = _frontiers(result, query, groups)
         displayed = [best_first[: query.count] for best_first in candidates]
         rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
         without_election = len(result.without_election(query.by))
@@ -404,12 +403,14 @@ def led_by(result: SweepColumns, ranking: BestPoints, recommended: Collection[in
 
 
 def _recommend(
-    result: SweepColumns, query: Query, groups: Sequence[Group], places: Sequence[NDArray[np.intp]]
+    result: SweepColumns, query: Query, groups: Sequence[Group]
 ) -> dict[int, dict[str, Any]]:
     """Give each group its recommendation. Return the measured stall metrics, by point."""
     assert query.question is not None
     measured: dict[int, dict[str, Any]] = {}
-    found = recommend_in_groups(result, query.question, places, query.count)
+    found = recommend_in_groups(
+        result, query.question, [group.places for group in groups], query.count
+    )
     for group, (points, cells, recommendation) in zip(groups, found, strict=True):
         group.points = points
         group.recommendation = recommendation
@@ -509,56 +510,28 @@ def _displayed_keys(
 
 
 def _add_regions(
-    result: SweepColumns,
-    query: Query,
-    groups: Sequence[Group],
-    places: Sequence[NDArray[np.intp]],
-    qualified: Sequence[int],
-) -> list[str]:
-    """Give each group its best ranges of the sampled keys, and return these keys."""
-    keys = _sampled_choices(result, query.per)
-    meaningful = _meaningful_places(result, places, [query.by, *query.filtered_columns])
-    placed = zip(groups, meaningful, strict=True)
+    result: SweepColumns, query: Query, groups: list[Group], keys: list[str], qualified: list[int]
+) -> None:
+    """Give each group its best ranges of the sampled `keys`.
+
+    With constraints, these ranges have about the largest fraction of `qualified` points. Otherwise,
+    they are the bins with the best median of the ranked column, if that column is numeric.
+    """
+    judged = [query.by, *query.filtered_columns]
+    is_meaningless = np.any([inapplicable_mask(result, name) for name in judged], axis=0)
+    meaningful = [group.places[~is_meaningless[group.places]] for group in groups]
+    columns = result.table.columns(keys)
+    bins = dict(zip(keys, map(Bins.of, columns), strict=True))
     if query.has_constraints:
-        _add_safest_regions(result, keys, placed, qualified)
-    else:
-        _add_best_regions(result, keys, placed, query.by, query.largest)
-    return keys
-
-
-def _meaningful_places(
-    result: SweepColumns, places: Sequence[NDArray[np.intp]], columns: Sequence[str]
-) -> list[NDArray[np.intp]]:
-    is_meaningless = np.any([inapplicable_mask(result, name) for name in columns], axis=0)
-    return [group[~is_meaningless[group]] for group in places]
-
-
-def _bins_by_key(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
-    return dict(zip(keys, map(Bins.of, result.table.columns(keys)), strict=True))
-
-
-def _add_safest_regions(
-    result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, qualified: Sequence[int]
-) -> None:
-    """Give each group the ranges with about the largest fraction of `qualified` points."""
-    bins = _bins_by_key(result, keys)
-    # The range of the first key comes from its values. Each other key may be restricted to one bin.
-    first_key_values = np.array(result.table.columns(keys)[0], float)
-    qualifies = np.isin(result["point"], qualified)
-    for group, places in groups:
-        group.region = safest(bins, first_key_values, places, qualifies)
-
-
-def _add_best_regions(
-    result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, by: str, largest: bool
-) -> None:
-    """Give each group the bins with the best median of the column `by`, if that is numeric."""
-    if (values := result.table.numbers(by)) is None:
-        return
-    values = np.where(result.is_leaderless(), np.nan, values)
-    bins = _bins_by_key(result, keys)
-    for group, places in groups:
-        group.region = best_bins(bins, places, values, largest)
+        # The first key's range comes from its values. Each other key may be restricted to one bin.
+        first_key_values = np.array(columns[0], float)
+        qualifies = np.isin(result["point"], qualified)
+        for group, places in zip(groups, meaningful, strict=True):
+            group.region = safest(bins, first_key_values, places, qualifies)
+    elif (values := result.table.numbers(query.by)) is not None:
+        values = np.where(result.is_leaderless(), np.nan, values)
+        for group, places in zip(groups, meaningful, strict=True):
+            group.region = best_bins(bins, places, values, query.largest)
 
 
 def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
@@ -588,28 +561,27 @@ def _second_column(result: SweepColumns, name: str, by: str) -> str:
 
 def _groups(
     result: SweepColumns, points: list[int], per: Sequence[str], key_filters: Sequence[Condition]
-) -> tuple[list[Group], list[NDArray[np.intp]]]:
+) -> list[Group]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    Every finished point belongs to a group, but `Group.points` lists only those in `points`. The
-    second list has each group's places that meet the `key_filters`, ranked or not.
+    Every finished point belongs to a group, but `Group.points` lists only those in `points`.
     Raises InputError if there are more groups than a table can show.
     """
     meets, (_point_numbers, *columns) = result.table.meet(key_filters, names=per)
     if not per:
-        return [Group({}, points)], [np.flatnonzero(meets)]
+        return [Group({}, points, places=np.flatnonzero(meets))]
     if not meets.size:
-        return [], []
+        return []
     has_several_sampled_keys = sum(map(is_sampled, columns)) > 1
     bins_max = _BINS_MAX_OF_SEVERAL_KEYS if has_several_sampled_keys else _BINS_MAX
-    bins_of_keys = [Bins.of(values, bins_max) for values in columns]
-    group_of_place, first_places = _number_groups(bins_of_keys)
+    bins_by_key = {key: Bins.of(values, bins_max) for key, values in zip(per, columns, strict=True)}
+    group_of_place, first_places = _number_groups(list(bins_by_key.values()))
     group_count = first_places.size
     if group_count > _ROWS_MAX:
         problem = f"has {group_count:,} combinations; at most {_ROWS_MAX:,} can be shown"
         raise Origin("per").wrong(",".join(per), problem)
 
-    def split_by_group(places: NDArray[np.intp]) -> list[NDArray[np.intp]]:
+    def split_by_group(places: Ints) -> list[Ints]:
         """Return the places of each group, in the order in which they were given."""
         group_numbers = group_of_place[places]
         ends = np.bincount(group_numbers, minlength=group_count).cumsum()
@@ -617,14 +589,15 @@ def _groups(
 
     finished = result["point"].astype(np.int64)
     ranked_places = split_by_group(finished.searchsorted(points))
+    passing_places = split_by_group(np.flatnonzero(meets))
     groups = []
-    for first, places in zip(first_places, ranked_places, strict=True):
-        shared = [bins.values[bins.index[first]] for bins in bins_of_keys]
-        groups.append(Group(dict(zip(per, shared, strict=True)), finished[places].tolist()))
-    return groups, split_by_group(np.flatnonzero(meets))
+    for first, best_first, places in zip(first_places, ranked_places, passing_places, strict=True):
+        shared = {key: bins.values[bins.index[first]] for key, bins in bins_by_key.items()}
+        groups.append(Group(shared, finished[best_first].tolist(), places=places))
+    return groups
 
 
-def _number_groups(bins_of_keys: Sequence[Bins]) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+def _number_groups(bins_of_keys: Sequence[Bins]) -> tuple[Ints, Ints]:
     """Number the combinations of bins that occur, in ascending order.
 
     Return the number of each place's combination, and the first place of each combination.
@@ -672,9 +645,7 @@ def _add_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) ->
         group.alternatives = int((~is_apart & has_value[others]).sum())
 
 
-def _frontiers(
-    result: SweepColumns, query: Query, groups: Sequence[Group], places: Sequence[NDArray[np.intp]]
-) -> list[list[int]]:
+def _frontiers(result: SweepColumns, query: Query, groups: Sequence[Group]) -> list[list[int]]:
     """Return the points of each group that are not dominated in two columns, sorted by the first.
 
     A point dominates another point if it is better in one column and at least as good in the other
@@ -693,11 +664,11 @@ def _frontiers(
     ys[np.isin(finished, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []
-    for group, considered in zip(groups, places, strict=True):
+    for group in groups:
         points = seconds = np.array(group.points, dtype=np.int64)
         if query.conditions:
             passing_xs = np.where(np.isin(finished, points), xs, np.nan)
-            points, seconds = worst_points(result, query.conditions, considered, [passing_xs, ys])
+            points, seconds = worst_points(result, query.conditions, group.places, [passing_xs, ys])
             group.points = points.tolist()
             group.second_points = dict(zip(group.points, seconds.tolist(), strict=True))
         group_xs = xs[finished.searchsorted(points)].tolist()

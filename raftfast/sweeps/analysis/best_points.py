@@ -34,7 +34,7 @@ from .needless_limit import default_constraints
 from .readings import NoSettingsError, Question
 from .regions import Region, best_bins, safest
 from .selection import default_sort_column, inapplicable_mask, numeric_column, ranked, swept_key
-lazy from .group_rankings import recommend_in_groups, worst_points
+lazy from .group_rankings import recommend_in_group, worst_points
 
 if TYPE_CHECKING:
     from .recommendation import SweepRecommendation
@@ -408,15 +408,15 @@ def _recommend(
     """Give each group its recommendation. Return the measured stall metrics, by point."""
     assert query.question is not None
     measured: dict[int, dict[str, Any]] = {}
-    found = recommend_in_groups(
-        result, query.question, [group.places for group in groups], query.count
-    )
-    for group, (points, cells, recommendation) in zip(groups, found, strict=True):
-        group.points = points
-        group.recommendation = recommendation
-        measured |= cells
-        if group.recommendation:
-            group.alternatives = len(group.recommendation.decision.tied)
+    finished = result["point"].astype(np.int64)
+    with result._progress(0) as progress, result._measurements.session(progress):
+        for group in groups:
+            found = recommend_in_group(result, query.question, finished[group.places], query.count)
+            group.points = found.points
+            group.recommendation = found.recommendation
+            measured |= found.cells
+            if group.recommendation:
+                group.alternatives = len(group.recommendation.decision.tied)
     return measured
 
 

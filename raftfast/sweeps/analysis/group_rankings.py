@@ -33,16 +33,10 @@ class Recommended(NamedTuple):
     recommendation: SweepRecommendation | None = None
 
 
-def recommend_in_groups(
-    result: SweepColumns, question: Question, groups: Sequence[Ints], count: int
-) -> list[Recommended]:
-    """Make one recommendation for each group of places, and measure its `count` best rows."""
-    finished = result["point"].astype(np.int64)
-    with result._progress(0) as progress, result._measurements.session(progress):
-        return [_recommend(result, question, finished[places], count) for places in groups]
-
-
-def _recommend(result: SweepColumns, question: Question, points: Ints, count: int) -> Recommended:
+def recommend_in_group(
+    result: SweepColumns, question: Question, points: Ints, count: int
+) -> Recommended:
+    """Make a recommendation among the points of a group, and measure its `count` best rows."""
     with suppress(NoSettingsError):
         search = Search.of(result, question, points)
         found = search.run(listed=count, is_explained=False)

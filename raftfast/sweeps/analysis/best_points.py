@@ -33,7 +33,7 @@ from .decision.configurations import ENVIRONMENT, condition_keys, has_mixed_samp
 from .needless_limit import default_constraints
 from .readings import NoSettingsError, Question
 from .regions import Region, best_bins, safest
-from .selection import default_sort_column, inapplicable_mask, numeric_column, ranked, swept_key
+from .selection import default_sort_column, inapplicable_mask, numeric_column, swept_key
 lazy from .group_rankings import recommend_in_group, worst_points
 
 if TYPE_CHECKING:
@@ -340,8 +340,7 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         region_keys = _sampled_choices(result, query.per) if query.seeks_best_per_group else []
         points = []
         if query.question is None or region_keys:
-            _load_columns(result, query)
-            points = ranked(result, query.by, largest=query.largest, where=where)
+            points = _ranked_points(result, query)
         groups = _groups(result, points, query.per, query.key_filters)
         if region_keys:
             _add_regions(result, query, groups, region_keys, points)
@@ -440,11 +439,15 @@ def _whole_key(key: str) -> str:
     return range_key
 
 
-def _load_columns(result: SweepColumns, query: Query) -> None:
-    """Fill the table's cache in one pass, including the intervals that a recommendation needs."""
+def _ranked_points(result: SweepColumns, query: Query) -> list[int]:
+    """Return the points that meet the filters and had an election, best first."""
+    # Fill the table's cache in one pass, including the intervals that a recommendation needs.
     judged = [name for name in (query.by, *query.filtered_columns) if name not in STALL_COLUMNS]
     intervals = [end for name in judged for end in result.interval_of(name)]
     result.table.columns([*judged, *query.per], also=intervals)
+    points = result.ranked(query.by, largest=query.largest, where=query.where)
+    left_out = result.without_election(query.by)
+    return [point for point in points if point not in left_out] if left_out else points
 
 
 def _extra_columns(result: SweepColumns, query: Query) -> list[str]:

@@ -26,18 +26,6 @@ _APPLICABILITY_KEYS = (*BASE_KEYS, "scenario.kind", "stop.", "clients.lease", "c
 """The prefixes of the keys that decide whether a metric applies to a point."""
 
 
-def ranked(
-    result: SweepColumns, metric: str, *, largest: bool = False, where: Sequence[str] = ()
-) -> list[int]:
-    """Return the points from `SweepColumns.ranked`, omitting points that had no election.
-
-    The arguments are the same as for `SweepColumns.ranked`.
-    """
-    points = result.ranked(metric, largest=largest, where=where)
-    left_out = result.without_election(result.column(metric))
-    return [point for point in points if point not in left_out] if left_out else points
-
-
 def inapplicable_mask(result: SweepColumns, column: str) -> Bools:
     """Return, for each finished point, whether its kind of trial cannot measure a column.
 
@@ -96,7 +84,7 @@ class GridColumn:
     def read(
         cls, result: SweepColumns, name: str, *, largest: bool = False, where: Sequence[str] = ()
     ) -> GridColumn:
-        """Read a column. The arguments are the same as for `selection.ranked`.
+        """Read a column. The arguments are the same as for `SweepColumns.ranked`.
 
         Points at which the column means nothing count as filtered out. If the column has no
         intervals, `low` and `high` equal `value`. Raises InputError if the column is not numeric.
@@ -105,7 +93,7 @@ class GridColumn:
         total = grid.total + len(result.spec.parts.points)
         places = np.append(grid.combinations, np.arange(grid.total, total))
         with result.unchanging():
-            points_in_order = ranked(result, name, largest=largest, where=where)
+            points_in_order = result.ranked(name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
             columns = [
                 numeric_column(result, column) for column in (name, *result.interval_of(name))

@@ -319,22 +319,11 @@ def _frontier_conditions(result: SweepColumns, query: Query) -> list[str]:
     return []
 
 
-class _Layout:
-    """The columns that a table shows beside the columns that it is sorted by."""
-
-    def __init__(self, result: SweepColumns, query: Query) -> None:
-        self.keys = list(dict.fromkeys([*query.per, *result.keys_swept]))
-        # If a part of a range is swept, such as its lower end, the whole range is shown, too.
-        swept_parts = [key for key in self.keys if key in PART_KEYS]
-        self.ranges = list(dict.fromkeys(map(_whole_key, swept_parts)))
-        already_shown = ("point", *query.sort_columns, *self.keys, *self.ranges)
-        extra = _extra_columns(result, query)
-        self.extra = [name for name in extra if name not in already_shown]
-
-
 def best_points(result: SweepColumns, query: Query) -> BestPoints:
     """Rank the points of a sweep, or its configurations, as `raftfast top` does."""
-    layout = _Layout(result, query)
+    ranges = _whole_ranges([*query.per, *result.keys_swept])
+    already_shown = ("point", *query.sort_columns, *query.per, *result.keys_swept, *ranges)
+    extra = [name for name in _extra_columns(result, query) if name not in already_shown]
     where = query.where
     with result.unchanging():
         region_keys = _sampled_choices(result, query.per) if query.seeks_best_per_group else []
@@ -354,7 +343,7 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         if query.frontier is not None:
             candidates = _frontiers(result, query, groups)
         displayed = [best_first[: query.count] for best_first in candidates]
-        rows = _rows_with_bounds(result, query, layout, list(chain.from_iterable(displayed)))
+        rows = _rows_with_bounds(result, query, ranges, extra, list(chain.from_iterable(displayed)))
         without_election = len(result.without_election(query.by))
         if query.question is None:
             measured = _deciding_values(result, where, list(rows))
@@ -377,10 +366,10 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         frontier=query.frontier,
         groups=groups,
         without_election=without_election,
-        keys=_displayed_keys(layout.keys, query.per, query.by, rows.values()),
-        ranges=[key for key in layout.ranges if key not in layout.keys],
+        keys=_displayed_keys(result.keys_swept, query.per, query.by, rows.values()),
+        ranges=ranges,
         ends=result.interval_of(query.by),
-        more=layout.extra,
+        more=extra,
         has_limits=query.has_constraints,
         regions=region_keys if has_regions else (),
         trials_needed=_trials_needed(result, where),
@@ -439,6 +428,11 @@ def _whole_key(key: str) -> str:
     return range_key
 
 
+def _whole_ranges(keys: Sequence[str]) -> list[str]:
+    """If a part of a range is swept, such as its lower end, the whole range is shown, too."""
+    return [whole for whole in dict.fromkeys(map(_whole_key, keys)) if whole not in keys]
+
+
 def _ranked_points(result: SweepColumns, query: Query) -> list[int]:
     """Return the points that meet the filters and had an election, best first."""
     # Fill the table's cache in one pass, including the intervals that a recommendation needs.
@@ -456,17 +450,14 @@ def _extra_columns(result: SweepColumns, query: Query) -> list[str]:
         # A recommendation judges by a failover time, but the trials' own time stays in the table.
         names = [*query.filtered_columns, *_EXTRA_COLUMNS_WITH_STALLS, default_sort_column(result)]
     elif names is None:
-        names = [*query.filtered_columns, *_default_columns(result.main_time)]
+        has_fixed_duration = result.main_time == "unavailable_ms"
+        defaults = _EXTRA_COLUMNS_FIXED_DURATION if has_fixed_duration else _EXTRA_COLUMNS
+        names = query.filtered_columns + [full_metric(name, result.main_time) for name in defaults]
     columns = list(dict.fromkeys(result.column(name) for name in names))
     shows_stalls = not set(STALL_COLUMNS).isdisjoint([*columns, *query.sort_columns])
     if result.table.stalls.are_exported or shows_stalls:
         columns += [name for name in result.table.flagged if name not in columns]
     return columns
-
-
-def _default_columns(primary_metric: str) -> list[str]:
-    names = _EXTRA_COLUMNS_FIXED_DURATION if primary_metric == "unavailable_ms" else _EXTRA_COLUMNS
-    return [full_metric(name, primary_metric) for name in names]
 
 
 def _default_count(per: Sequence[str], frontier: str | None) -> int:
@@ -476,13 +467,13 @@ def _default_count(per: Sequence[str], frontier: str | None) -> int:
 
 
 def _rows_with_bounds(
-    result: SweepColumns, query: Query, layout: _Layout, points: Sequence[int]
+    result: SweepColumns, query: Query, ranges: list[str], extra: list[str], points: list[int]
 ) -> dict[int, dict[str, Any]]:
     """Return each point's row, with its name and the lower bounds of its unknown results."""
     needed = [query.by, *result.interval_of(query.by), *query.sort_columns, *query.per]
-    needed += layout.ranges + layout.extra + query.filtered_columns
+    needed += ranges + extra + query.filtered_columns
     rows = _named_rows(result, points, needed)
-    for name in query.sort_columns + layout.extra:
+    for name in query.sort_columns + extra:
         cells = [row[name] for row in rows.values()]
         for point, lower_bound in result.table.bounds(name, list(rows), cells).items():
             rows[point][lower_bound_key(name)] = lower_bound

@@ -1,7 +1,7 @@
 """Puts the values of a sampled key into bins with round edges, so that it behaves like an axis."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
 from itertools import pairwise
@@ -95,23 +95,19 @@ def _edges(numbers: Floats, bins_max: int) -> list[float]:
     ]
 
 
-def _log_edges(low: float, high: float) -> list[list[float]]:
-    """Return several choices of round edges for a logarithmic axis, the finest first."""
+def _log_edges(low: float, high: float) -> Iterator[list[float]]:
+    """Yield several choices of round edges for a logarithmic axis, the finest first."""
     decades = range(math.floor(math.log10(low)), math.ceil(math.log10(high)))
-    choices = []
     for steps in _LOG_STEPS:
-        choices.append([step * 10.0**decade for decade in decades for step in steps])
-    return choices
+        yield [step * 10.0**decade for decade in decades for step in steps]
 
 
-def _linear_edges(low: float, high: float, bins_max: int) -> list[list[float]]:
-    """Return several choices of round edges at equal distances, the finest first."""
+def _linear_edges(low: float, high: float, bins_max: int) -> Iterator[list[float]]:
+    """Yield several choices of round edges at equal distances, the finest first."""
     unit = 10.0 ** math.floor(math.log10((high - low) / bins_max))
-    choices = []
     for factor in (1, 2, 2.5, 5, 10):
         width = unit * factor
-        choices.append([k * width for k in range(int(low // width), int(high // width) + 1)])
-    return choices
+        yield [k * width for k in range(int(low // width), int(high // width) + 1)]
 
 
 def _roundest_near(value: float, width: float) -> float:

@@ -8,9 +8,8 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
-from raftfast._util.type_aliases import Floats
+from raftfast._util.type_aliases import Floats, Ints
 from raftfast.sweeps.filters import order
 from raftfast.sweeps.specs.axes import are_numbers, comparable, round_to_12_digits
 
@@ -54,7 +53,7 @@ class Bins:
     """
 
     values: Sequence[Any]
-    index: NDArray[np.intp]
+    index: Ints
 
     @classmethod
     def of(cls, values: Sequence[Any], bins_max: int = 9) -> Bins:

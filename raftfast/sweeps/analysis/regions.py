@@ -8,9 +8,8 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
-from raftfast._util.type_aliases import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from .bins import Bins, Span
 
 RELIABLE = 0.9
@@ -19,8 +18,6 @@ _NEARLY_ALL = 0.95
 _GAIN_MIN = 0.05
 _POINTS_MIN = 10
 _PARTS = 9
-
-Places = NDArray[np.intp]
 
 
 class Region(NamedTuple):
@@ -43,7 +40,7 @@ class Region(NamedTuple):
 
 
 def safest(
-    keys: Mapping[str, Bins], first: Floats, places: Places, qualifies: Bools
+    keys: Mapping[str, Bins], first: Floats, places: Ints, qualifies: Bools
 ) -> Region | None:
     """Return a wide range of the first key in which the largest fraction of `places` qualifies.
 
@@ -94,7 +91,7 @@ def _widest_range(name: str, key: Floats, qualifies: Bools) -> Region | None:
 
 
 def best_bins(
-    keys: Mapping[str, Bins], places: Places, values: Floats, largest: bool
+    keys: Mapping[str, Bins], places: Ints, values: Floats, largest: bool
 ) -> Region | None:
     """Choose the bin with the best median for each key in turn, while all bins have enough points.
 
@@ -123,7 +120,7 @@ def best_bins(
     return Region(chosen, places.size, sign * median)
 
 
-def _rows_by_bin(bins: Bins, places: Places) -> dict[int, Places]:
+def _rows_by_bin(bins: Bins, places: Ints) -> dict[int, Ints]:
     index = bins.index[places]
     filled = np.flatnonzero(np.bincount(index) >= _POINTS_MIN).tolist()
     return {i: places[index == i] for i in filled}

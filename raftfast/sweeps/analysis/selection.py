@@ -5,11 +5,10 @@ from dataclasses import dataclass
 from itertools import compress
 
 import numpy as np
-from numpy.typing import NDArray
 
 from raftfast._util.arguments import caller_origin
 from raftfast._util.error_messages import hint
-from raftfast._util.type_aliases import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.errors import InputError
 from raftfast.runs.inapplicable_metrics import inapplicability
 from raftfast.scenarios.keys.short_keys import resolve_key
@@ -77,7 +76,7 @@ class GridColumn:
     value: Floats
     low: Floats
     high: Floats
-    point: NDArray[np.int64]
+    point: Ints
     ranked: Sequence[int]
 
     @classmethod

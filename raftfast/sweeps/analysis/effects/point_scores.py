@@ -1,7 +1,7 @@
 """Gets the individual trials of a few points, from stored samples or by simulating them again."""
 
 from collections.abc import Sequence
-from functools import cache, cached_property, partial
+from functools import cache, partial
 
 from raftfast._util.interrupts import run_interruptibly
 from raftfast.errors import RaftfastError
@@ -28,16 +28,13 @@ class PointScores:
     """The scores (see `statistics.paired_effects`) of one metric at the points of a sweep."""
 
     def __init__(self, file: SweepFile, spec: Spec, metric: Metric) -> None:
+        self.has_samples = file.has_samples
         self._file = file
         self._spec = spec
         self._metric = metric
         self._whole = cache(file.finished_trials)
         self._scores: dict[int, Scores | None] = {}
         self._events = 0
-
-    @cached_property
-    def has_samples(self) -> bool:
-        return self._file.has_samples
 
     def of(self, points: Sequence[int], *, may_replay: bool) -> list[Scores | None] | None:
         """Return the scores of the same trials at each point, or None if they are unavailable."""

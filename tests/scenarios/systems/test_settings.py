@@ -10,7 +10,8 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios import preset
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.systems import settings
-from raftfast.sweeps.specs.spec import Spec, parse_list, parse_range
+from raftfast.sweeps.specs.axes import parse_list, parse_range
+from raftfast.sweeps.specs.spec import Spec
 from tests.support.command import ROOT, raftfast
 
 WITH_SETTINGS = sorted({name for names in settings.known().values() for name in names})

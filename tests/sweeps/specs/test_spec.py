@@ -13,7 +13,8 @@ from raftfast.errors import InputError
 from raftfast.scenarios.faults import builtin
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.histograms.rows import METRICS
-from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
+from raftfast.sweeps.specs.axes import parse_list, parse_range
+from raftfast.sweeps.specs.spec import Point, Spec
 from tests.support.examples import examples
 
 COMPLETE = """

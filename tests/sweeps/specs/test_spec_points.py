@@ -7,7 +7,8 @@ import pytest
 import raftfast
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
-from raftfast.sweeps.specs.spec import Point, Spec, parse_list, parse_range
+from raftfast.sweeps.specs.axes import parse_list, parse_range
+from raftfast.sweeps.specs.spec import Point, Spec
 from .test_spec import file
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from raftfast._util.arguments import caller_origin
 from raftfast._util.error_messages import show
 from raftfast._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
+from raftfast.errors import InputError
 from raftfast.scenarios.keys.event_fields import key_shape
 from raftfast.scenarios.keys.range_parts import RANGES
 from raftfast.scenarios.schema import KEYS
@@ -68,7 +69,7 @@ class Condition:
             if self.column in RANGES:
                 problem += f"; compare a part of it, such as {self.column}.low"
                 problem += ", or a result, such as election_ms.mean"
-            raise caller_origin("where").wrong(self.text, problem) from None
+            raise _error(self.text, problem) from None
 
 
 def parse_conditions(
@@ -85,14 +86,16 @@ def parse_conditions(
     return [_parse(part, column, keys, is_tried) for text in texts for part in _split(text)]
 
 
+def _error(text: str, problem: str) -> InputError:
+    return caller_origin("where").wrong(text, problem)
+
+
 def _split(text: str) -> Iterator[str]:
     start = 0
     for match in _CONJUNCTION.finditer(text):
         word = (match[1] or match[2] or "").lower()
         if word in ("or", "||"):
-            raise caller_origin("where").wrong(
-                text, "filters can only be joined by 'and'; list values as KEY=A,B"
-            )
+            raise _error(text, "filters can only be joined by 'and'; list values as KEY=A,B")
         if word:
             yield text[start : match.start()].strip()
             start = match.end()
@@ -104,9 +107,7 @@ def _parse(
 ) -> Condition:
     match = _FORM.fullmatch(text)
     if match is None or _has_sign(match[3]):
-        raise caller_origin("where").wrong(
-            text, f"must be a comparison such as {_EXAMPLES}; combine several with 'and'"
-        )
+        raise _error(text, f"must be a comparison such as {_EXAMPLES}; combine several with 'and'")
     with caller_origin("where").blamed():
         name = column(match[1])
     sign, written = match.group(2, 3)
@@ -121,7 +122,7 @@ def _parse(
         values = [_as_swept(value, name, is_tried) for value in values]
         if sign != "!=" and not all(is_tried(name, value) for value in values):
             problem = f"the sweep does not try this value; `raftfast export -c {name}` lists them"
-            raise caller_origin("where").wrong(text, problem)
+            raise _error(text, problem)
     elif name == "rough":
         values = [_truth(value, text) for value in values]
     elif name != "digest":
@@ -136,7 +137,7 @@ def _as_swept(value: Any, key: str, is_tried: IsTried) -> Any:
 
 def _truth(written: str, text: str) -> bool:
     if written not in ("true", "false"):
-        raise caller_origin("where").wrong(text, "rough must be compared with true or false")
+        raise _error(text, "rough must be compared with true or false")
     return written == "true"
 
 
@@ -164,11 +165,9 @@ def _number(column: str, written: str, text: str) -> float:
         if quantity and not quantity[1]:
             number = None  # Without a unit, the comma is ambiguous: it could separate two values.
     if number is None or not math.isfinite(number):
-        raise caller_origin("where").wrong(text, f"{column} must be compared with {expected}")
+        raise _error(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
-        raise caller_origin("where").wrong(
-            text, "a rate is from 0 to 1; for a percentage, add a % sign"
-        )
+        raise _error(text, "a rate is from 0 to 1; for a percentage, add a % sign")
     return float(int_if_whole(number))
 
 

@@ -19,9 +19,7 @@ def with_common_unit(parts: SpecParts) -> SpecParts:
     as in earlier releases.
     """
     unit_ms = None
-    varies_fault = any("under" in axis.keys for axis in parts.axes)
-    point_has_fault = any("under" in values for _, values in parts.points)
-    if builtin.uses_time_unit(parts.base.sources.under) or varies_fault or point_has_fault:
+    if builtin.uses_time_unit(parts.base.sources.under) or "under" in parts.keys:
         with suppress(InputError):  # Validation reports an invalid point, or leaves it out.
             unit_ms = _longest_ms(parts)
     return _with_unit(parts, unit_ms)

@@ -36,8 +36,7 @@ from .subjects import point_subject
 
 _REJECTED_PER_MONTH = 2 * NEEDLESS_MAX
 """Clearly above this rate of needless elections, a point may be measured with fewer stalls."""
-_FURTHER_TRIALS = 16_384
-_CHUNK = 4096  # The results of this many trials stay in the processor's cache.
+_CHUNK = 2048  # The results of this many trials stay in the processor's cache.
 
 
 class Stage(IntEnum):
@@ -58,6 +57,7 @@ _EFFORTS = {
     Stage.PRECISE: Effort.PRECISE,
     Stage.CONFIRMED: Effort.SETTLED,
 }
+_FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
 
 
 class PointJudge:
@@ -110,12 +110,12 @@ class PointJudge:
     def tolerated_ms(self, point: int, at_most_ms: float) -> float:
         return tolerated_stall_ms(_as_started(seeded_scenario(self.spec, point)), at_most_ms)
 
-    def further_trials(self, point: int, metric: str) -> list[float]:
+    def further_trials(self, point: int, metric: str, stage: int) -> list[float]:
         """Estimate a failover time from many trials. Return the time and its standard error."""
         scenario = self.spec.simulated(point)
         worker = Worker(engine_config(scenario))
-        times_ms = np.empty(_FURTHER_TRIALS)
-        for first in range(0, _FURTHER_TRIALS, _CHUNK):
+        times_ms = np.empty(_FURTHER_TRIALS[Stage(stage)])
+        for first in range(0, times_ms.size, _CHUNK):
             columns, _ = worker.run(scenario.seed, first, _CHUNK)
             times_ms[first : first + _CHUNK] = columns[c.COLUMN_ELECTION_MS].clip(0) / NS_PER_MS
         if metric == "failover_p99_ms":

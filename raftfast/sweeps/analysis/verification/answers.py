@@ -45,7 +45,7 @@ def answer(
             known.record(cell, need.stage, result)
         elif need.topic == Topic.TRIALS:
             assert known.setup.bounds is not None
-            known.setup.bounds.sharpen(cell, *result)
+            known.setup.bounds.sharpen(cell, need.stage, *result)
         else:
             known.probed.add(cell)
             if result:
@@ -55,7 +55,7 @@ def answer(
 def _task(known: Knowledge, need: Need) -> Task:
     point = int(known.setup.grid.points[need.row, need.column])
     if need.topic == Topic.TRIALS:
-        return Task(PointJudge.further_trials, point, (known.setup.question.by,))
+        return Task(PointJudge.further_trials, point, (known.setup.question.by, int(need.stage)))
     if need.topic == Topic.LEADER:
         return Task(PointJudge.leader_problem, point)
     if need.stage != Stage.CONFIRMED:

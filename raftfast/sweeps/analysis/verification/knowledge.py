@@ -90,6 +90,7 @@ class Knowledge:
         failures: The measured failures of each row, by their column.
         inherited: The stage of the failure that each cell has inherited, or NONE.
         failed_columns: The number of failures in each column.
+        precise_columns: The columns in which some row has the stage PRECISE.
         unconfirmed_columns: The columns in which a confirmation has failed.
         current_leases: The leases that clients lose in a month with the current configuration.
         answers: The number of answered questions of each kind.
@@ -117,6 +118,7 @@ class Knowledge:
         self.probed: set[Cell] = set()
         self.failures: dict[int, dict[int, Evidence]] = {}
         self.inherited = np.zeros(shape, dtype=np.int8)
+        self.precise_columns: set[int] = set()
         self.failed_columns: Counter[int] = Counter()
         self.unconfirmed_columns: set[int] = set()
         self.current_leases: dict[int, float] = {}
@@ -186,6 +188,13 @@ class Knowledge:
         """Return whether each cell has failover times from this stage."""
         return np.asarray((self.stages == stage) & ~np.isnan(self.values[..., 0]))
 
+    def is_exact(self) -> Bools:
+        """Return whether each cell has its final value of the metric."""
+        return np.asarray((self.stages == Stage.PRECISE) | (not self.is_metric_measured))
+
+    def is_undecided(self, column: int) -> Bools:
+        return np.asarray((self.stages[:, column] == Stage.NONE) | self.is_open[:, column])
+
     def has_verdict(self) -> Bools:
         """Return whether each row has been tested wherever it must pass."""
         is_tested = self.stages[:, self.required_columns] >= self.first_stage
@@ -234,16 +243,19 @@ class Knowledge:
         reach = abs(np.subtract(value, self.hopes(), out=np.zeros_like(value), where=is_timed))
         is_precise = self.stages == Stage.PRECISE
         low = np.where(is_precise, low, value - reach)
-        return self._costs_of(Estimates(value, low, np.where(is_precise, high, value + reach)))
+        high = np.where(is_precise, high, value + reach)
+        return self._costs_of(Estimates(value, low, high))._replace(may_lead=is_precise)
 
-    def signed(self, values: Floats) -> Floats:
-        """Return values of a measured metric with the sign that makes smaller ones better."""
-        return -values if self.setup.question.largest else values
-
-    def scaled(self, signed: Floats) -> Floats:
-        """Put `signed` values on the scale of the decision, which keeps their order."""
-        is_ratio = is_time(self.setup.question.by)
-        return np.asarray(np.log(np.maximum(signed, TIME_MIN_MS))) if is_ratio else signed
+    def as_costs(self, values: Floats, may_win: Bools) -> Floats:
+        """Put values of the metric on the scale of the decision. Rows that cannot win get inf."""
+        question = self.setup.question
+        if not self.is_metric_measured:
+            values = self._stored_costs.values
+        elif is_time(question.by):
+            values = np.log(np.maximum(values, TIME_MIN_MS))
+        elif question.largest:
+            values = -values
+        return np.where(may_win[:, None], values, np.inf)
 
     @cached_property
     def _stored_costs(self) -> Costs:
@@ -271,6 +283,8 @@ class Knowledge:
             return
         else:
             self.stages[cell] = stage
+        if stage == Stage.PRECISE:
+            self.precise_columns.add(column)
         if stage == Stage.CONFIRMED or self.inherited[cell] < Stage.CONFIRMED:
             self.inherited[cell] = Stage.NONE
             self._severities[cell] = 0
@@ -373,7 +387,7 @@ class Knowledge:
             heirs[[other for other, at in self.confirmed if at == column]] = False
             heirs &= self._severities[:, column] == 0
         else:
-            heirs &= (self.stages[:, column] == Stage.NONE) & (self.inherited[:, column] <= stage)
+            heirs &= self.is_undecided(column) & (self.inherited[:, column] <= stage)
         rows = np.flatnonzero(heirs)
         self.inherited[rows, column] = stage
         rates = self._severities[rows, column] = np.maximum(

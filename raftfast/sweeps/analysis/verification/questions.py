@@ -1,7 +1,7 @@
 """Lists what must still be found out before a recommendation stands. Nothing here simulates.
 
 knowledge.py defines the terms. A row has a *verdict* once it has passed in the extreme conditions,
-and wherever another row has failed. The *leaders* are the best rows of the single conditions.
+and wherever another row has failed. A condition's *leader* is its best row with an exact value.
 """
 
 from collections import Counter
@@ -28,7 +28,7 @@ from .knowledge import RATE, Knowledge
 
 _WASTE_DIVISOR = 8
 """A round also asks the runners-up, but adds at most this fraction to the answers of a kind."""
-_PRECISE_WASTE_DIVISOR = 64  # One precise answer often makes several others needless.
+_COSTLY_WASTE_DIVISOR = 64  # One precise answer often makes several others needless.
 _HARD_COLUMNS = 2  # A row is tried in this many conditions before its time is measured.
 _TIES_NAMED = 2
 _COUNTED_MAX = 8
@@ -64,9 +64,13 @@ class Need(NamedTuple):
         # Many questions about the leaders do not predict that many rivals will follow.
         return self.topic, self.stage, self.is_of_rival
 
+    @property
+    def is_costly(self) -> bool:
+        return self.topic == Topic.CLUSTER and self.stage >= Stage.PRECISE
+
 
 def rival_needs(known: Knowledge) -> list[Need]:
-    """Ask about the rows with the best hopes: first the leaders, and then the winner."""
+    """Ask about the rows with the best hopes: a leader for each condition, and then the winner."""
     setup = known.setup
     may_win = known.may_win()
     if len(may_win) == 1 or not may_win.any():
@@ -75,26 +79,24 @@ def rival_needs(known: Knowledge) -> list[Need]:
         pilots = setup.bounds.pilots(may_win)
         if pilots:
             return [Need(Topic.CLUSTER, row, column, Stage.ROUGH) for row, column in pilots]
-    costs = known.signed(known.hopes()) if known.is_metric_measured else known.costs().values
-    hopes = np.where(may_win[:, None], costs, np.inf)
-    leaders = hopes.argmin(axis=0)
-    if needs := _leader_needs(known, may_win, hopes, leaders.tolist()):
+    hopes = known.as_costs(known.hopes(), may_win)
+    is_exact = known.is_exact() & may_win[:, None]
+    candidates = np.where(is_exact | ~is_exact.any(axis=0), hopes, np.inf)
+    if needs := _leader_needs(known, may_win, candidates):
         return needs
 
-    expected = hopes
-    if known.is_metric_measured:
-        hopes = known.scaled(hopes)
-        expected = known.scaled(known.signed(known.expected()))
-    best = hopes[leaders, np.arange(leaders.size)]
+    # Better leaders would only raise these regrets, so they suffice to rule out rivals.
+    best = candidates.min(axis=0)
     regrets = hopes - best
-    expected = expected - best
+    expected = known.as_costs(known.expected(), may_win) - best
     worst_regrets = regrets.max(axis=1)
     first = int(worst_regrets.argmin())
     if not (needs := _rival_needs(known, may_win, first, expected)):
         near = near_best(regrets, may_win, TIME_BAND if is_time(setup.question.by) else 0.0)
         if unknown := [Need(Topic.MARGIN, row) for row in near if row not in known.preferences]:
             return unknown
-        return _rival_needs(known, may_win, safest_of(near, regrets, known.preferences), expected)
+        winner = safest_of(near, regrets, known.preferences)
+        return _rival_needs(known, may_win, winner, expected) or _regret_needs(known, winner)
     kind = needs[0].kind
     for row in _runners_up(worst_regrets, _width(known, needs[0], len(needs))):
         further = _rival_needs(known, may_win, row, expected)
@@ -144,9 +146,20 @@ def report_needs(
     return needs or _counting_needs(known, explained)
 
 
-def _leader_needs(
-    known: Knowledge, may_win: Bools, hopes: Floats, leaders: list[int]
-) -> list[Need]:
+def _regret_needs(known: Knowledge, row: int) -> list[Need]:
+    """Contest the leaders wherever a better one could raise a precise row's worst regret."""
+    may_win = known.may_win()
+    if not (known.is_metric_measured and may_win[row] and known.is_exact()[row].all()):
+        return []
+    hopes = known.as_costs(known.hopes(), may_win)
+    exact = np.where(known.is_exact(), hopes, np.inf)
+    worst_regret = (hopes[row] - exact.min(axis=0)).max()
+    is_contested = hopes[row] - hopes.min(axis=0) > worst_regret
+    return _leader_needs(known, may_win, np.where(is_contested, hopes, exact))
+
+
+def _leader_needs(known: Knowledge, may_win: Bools, costs: Floats) -> list[Need]:
+    leaders = costs.argmin(axis=0).tolist()
     firsts = [_step(known, may_win, row, [column]) for column, row in enumerate(leaders)]
     needs = list(dict.fromkeys(chain.from_iterable(firsts)))
     counts = Counter(need.kind for need in needs)
@@ -154,7 +167,7 @@ def _leader_needs(
         if not first:
             continue
         kind = first[0].kind
-        for row in _runners_up(hopes[:, column], _width(known, first[0], counts[kind])):
+        for row in _runners_up(costs[:, column], _width(known, first[0], counts[kind])):
             further = _step(known, may_win, row, [column])
             if not further:
                 break
@@ -174,16 +187,16 @@ def _rival_needs(known: Knowledge, may_win: Bools, row: int, regrets: Floats) ->
 def _step(known: Knowledge, may_win: Bools, row: int, columns: Sequence[int]) -> list[Need]:
     """Return the cheapest questions that may end a row's hope in these conditions."""
     failure_needs = _likely_failure_needs(known, may_win, row)
-    if failure_needs and failure_needs[0].stage < Stage.PRECISE:
+    if failure_needs and not failure_needs[0].is_costly:
         return failure_needs
     time_needs = _time_needs(known, row, columns)
-    cheap_needs = [need for need in time_needs if need.stage < Stage.PRECISE]
-    return cheap_needs or failure_needs or time_needs or _verdict_needs(known, row)
+    cheap_needs = [need for need in time_needs if not need.is_costly]
+    return cheap_needs or failure_needs or _verdict_needs(known, row) or time_needs
 
 
 def _width(known: Knowledge, need: Need, count: int) -> int:
     """Return how many runners-up may follow each of `count` questions of this kind."""
-    divisor = _PRECISE_WASTE_DIVISOR if need.stage == Stage.PRECISE else _WASTE_DIVISOR
+    divisor = _COSTLY_WASTE_DIVISOR if need.is_costly else _WASTE_DIVISOR
     return known.answers[need.kind] // (divisor * count)
 
 
@@ -207,8 +220,10 @@ def _time_needs(known: Knowledge, row: int, columns: Sequence[int]) -> list[Need
         stage = known.stage((row, column))
         if stage == Stage.PRECISE:
             continue
-        if bounds and bounds.may_sharpen[row, column]:
-            needs.append(Need(Topic.TRIALS, row, column))
+        # A higher bound rules out a row only if there is a precise value to compare it with.
+        has_rival = column in known.precise_columns
+        if bounds and has_rival and (trials_stage := bounds.next_stage((row, column))):
+            needs.append(Need(Topic.TRIALS, row, column, trials_stage))
             continue
         # A rough time says less than a tight bound.
         is_rough_useful = stage < Stage.ROUGH and not (bounds and bounds.is_tight[row, column])
@@ -230,11 +245,11 @@ def _likely_failure_needs(known: Knowledge, may_win: Bools, row: int) -> list[Ne
         may_pass = known.may_pass(column)
         if may_pass[row]:
             continue
-        if known.is_open[row, column]:
-            return _larger_samples(known, row, [column])
-        if known.stage((row, column)) == Stage.NONE and known.is_usable[row, column]:
-            is_untested = may_win & ~may_pass & (known.stages[:, column] == Stage.NONE)
-            median = known.setup.dominance.median_above(row, is_untested)
+        is_undecided = may_win & ~may_pass & known.is_undecided(column)
+        if is_undecided[row]:
+            median = known.setup.dominance.median_above(row, is_undecided)
+            if known.is_open[median, column]:
+                return _larger_samples(known, median, [column])
             return _cells(known, median, [column], known.first_stage)
     return _confirmation_needs(known, row, known.unconfirmed_columns)
 
@@ -319,7 +334,7 @@ def _shown_needs(known: Knowledge, row: int, is_precise: bool) -> list[Need]:
     if figure_needs := _figure_needs(known, row, is_precise):
         return needs + figure_needs
     if not known.has_failed(row):
-        return needs + _passing_needs(known, row)
+        return needs + (_passing_needs(known, row) or _regret_needs(known, row))
     if row not in known.failures:
         return needs + _inherited_needs(known, row)
     if not known.worst_failure(row).has_stopped_early:  # The report names the worst condition.

@@ -15,6 +15,7 @@ from raftfast.runs.long_run.own_faults import times_failover
 from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.scenario import Scenario
 from raftfast.sweeps.analysis.decision.cells import Cells
+from raftfast.sweeps.point_judge import Stage
 from raftfast.sweeps.specs.spec import Spec
 
 Cell = tuple[int, int]
@@ -25,7 +26,7 @@ _TAIL_WEIGHTS = {"p90": 0.5, "p95": 0.4, "p99": 0.1}
 """Each percentile stands for the trials up to the next one, so the sum is below the tail's mean."""
 _TAIL_SPREAD = 2.5
 """The relative error of that sum rarely exceeds this number divided by the root of the trials."""
-_ERRORS = 1.5
+_ERRORS = {Stage.ROUGH: 2.5, Stage.PRECISE: 1.5}
 """After further trials, a bound lies this many standard errors below their estimate."""
 
 
@@ -35,7 +36,6 @@ class TrialBounds:
     Attributes:
         expected_ms: The trials' own estimate, by which unmeasured configurations are sorted.
         is_tight: Whether the running cluster is expected to be close to the bound.
-        may_sharpen: Whether further trials would raise a bound.
     """
 
     def __init__(self, spec: Spec, cells: Cells, points: Ints, metric: str, families: Ints) -> None:
@@ -54,7 +54,7 @@ class TrialBounds:
         is_unrelated = cells_where(_is_unrelated)
         self._has_memory = cells_where(has_memory)
         self.is_tight = ~is_unrelated & ~self._has_memory
-        self.may_sharpen = self.is_tight.copy()
+        self._sharpened: dict[Cell, Stage] = {}
         self.expected_ms, self._lowest_ms = _read(cells, "election_ms", metric)
         if self._has_memory.any():
             _, detections_ms = _read(cells, "detect_ms", metric)
@@ -76,10 +76,16 @@ class TrialBounds:
         rows = [row for row in longest_first[firsts].tolist() if bounds_ms[row].any()]
         return [(row, int(bounds_ms[row].argmax())) for row in rows]
 
-    def sharpen(self, cell: Cell, time_ms: float, error_ms: float) -> None:
-        self.may_sharpen[cell] = False
+    def next_stage(self, cell: Cell) -> Stage:
+        """Return the stage of the further trials that would raise a bound, or NONE."""
+        if not self.is_tight[cell] or self._sharpened.get(cell) == Stage.PRECISE:
+            return Stage.NONE
+        return Stage.PRECISE if cell in self._sharpened else Stage.ROUGH
+
+    def sharpen(self, cell: Cell, stage: Stage, time_ms: float, error_ms: float) -> None:
+        self._sharpened[cell] = stage
         self.expected_ms[cell] = time_ms
-        self._lowest_ms[cell] = max(time_ms - _ERRORS * error_ms, 0)
+        self._lowest_ms[cell] = max(time_ms - _ERRORS[stage] * error_ms, 0)
 
     def test(self, cell: Cell, at_most_ms: float) -> None:
         """Take note of the longest time that a measurement allows."""

@@ -10,7 +10,7 @@ from raftfast.runs.long_run.hazards import Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.verification import confirmation
 from raftfast.sweeps.analysis.verification.measurements import Measurements
-from raftfast.sweeps.point_judge import PointJudge, Stage
+from raftfast.sweeps.point_judge import PointJudge, Stage, stored_evidence
 from tests.support.invented_sweeps import (
     CONCLUSIVE,
     HEARTBEAT,
@@ -96,6 +96,21 @@ def test_a_clear_failure_rejects_the_riskier_configurations_by_bisection():
     assert found.winner == 137
     assert [found.qualifies(row) for row in range(137)] == [False] * 137
     assert len(runs.tasks) < 40
+
+
+def test_rates_that_only_a_precise_sample_decides_are_bisected_too():
+    class NearTheLimit(ScriptedRuns):
+        def _result(self, task):
+            super()._result(task)
+            rate = 1.02 if task.point < 137 else 0.5
+            margin = 0.01 if task.arguments == (Stage.PRECISE,) else 0.1
+            return stored_evidence([100.0] * 9 + [rate, rate - margin, rate + margin])
+
+    spec = spec_of({TIMEOUT: list(range(1000, 21_000, 100))})
+    runs = NearTheLimit(spec, has_stalls=True)
+    needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
+    assert recommended(spec, limits=[needless], runs=runs).winner == 137
+    assert sum(stage == Stage.PRECISE for _, stage in runs.tasks) < 40
 
 
 def test_a_failure_says_nothing_about_another_family():

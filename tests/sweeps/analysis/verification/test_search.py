@@ -11,7 +11,7 @@ import raftfast
 from raftfast.sweeps.analysis.readings import Question
 from raftfast.sweeps.analysis.recommender import Search
 from raftfast.sweeps.analysis.verification.questions import Need, Topic
-from raftfast.sweeps.point_judge import PointJudge, Stage
+from raftfast.sweeps.point_judge import PointJudge, Stage, stored_evidence
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
 from tests.support.examples import seeds
@@ -66,6 +66,33 @@ def test_the_winner_is_as_good_as_that_of_measuring_every_point(monkeypatch, see
     assert not found.is_precise.all()
     assert exact.qualifies(found.winner)
     assert exact.regret(found.winner) <= exact.regret(exact.winner) + 0.02
+    assert found.regret(found.winner) == pytest.approx(exact.regret(found.winner), abs=0.02)
+    assert found.is_precise[found.decision.leaders, [0, 1]].all()
+
+
+@pytest.mark.parametrize(("last_ms", "regret"), [(950, 1 / 9), (800, 1 / 4)])
+def test_a_better_leader_is_measured_only_if_it_could_raise_the_winners_regret(
+    monkeypatch, last_ms, regret
+):
+    # Each of four configurations has two latencies. The trials of point 5 promise too much.
+    times_ms = [500, 1000, 450, 1500, 2000, 990, 2000, last_ms]
+    trials_ms = [*times_ms[:5], 700, *times_ms[6:]]
+
+    def measure(_judge, point, stage):
+        time_ms = times_ms[point]
+        low_ms = time_ms if stage == Stage.PRECISE else 0
+        return stored_evidence([time_ms, low_ms, time_ms] * 3 + [0, 0, 0])
+
+    monkeypatch.setattr(PointJudge, "measure", measure)
+    monkeypatch.setattr(PointJudge, "further_trials", lambda _, point, *__: [trials_ms[point], 0])
+    vary = {"election_ms": ["150..300", "200..400", "250..500", "300..600"], "latency": [1, 2]}
+    with raftfast.sweep("paper", vary=vary, stalls=(1, 10), trials=100, jobs=1) as result:
+        search = Search.of(result, Question(result, None, (), None, None))
+        with result._measurements.session(None):
+            found = search.run(listed=1, is_explained=False)
+    assert found.winner == 0
+    assert found.regret(0) == pytest.approx(regret)
+    assert found.is_precise[3].tolist() == [False, last_ms == 800]
 
 
 def test_hopeless_points_change_no_advice():

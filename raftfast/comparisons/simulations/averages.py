@@ -20,6 +20,8 @@ def electing_pairs(pairs: Sequence[PairwiseResult]) -> Sequence[PairwiseResult]:
 
     Such a group would add the time limit to both sides, and so hide the effect in the others.
     """
+    if all(any(pair.have_leaders) for pair in pairs):
+        return pairs
     electing = {canonical(pair.group) for pair in pairs if any(pair.have_leaders)}
     return [pair for pair in pairs if canonical(pair.group) in electing] or pairs
 

@@ -9,6 +9,7 @@ import pytest
 from raftfast.runs import trial_time
 from raftfast.runs.trial_time import Timing
 from raftfast.sweeps import estimate
+from raftfast.sweeps.point_judge import PointJudge
 from raftfast.sweeps.specs.spec import Spec
 
 AXES = {
@@ -123,11 +124,11 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
 @pytest.mark.parametrize(("workers", "seconds"), [(1, 4 * 2), (2, 2 * 2), (16, 2)])
 def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
     timed = []
-    monkeypatch.setattr(estimate, "measure_point", lambda *x, **_: timed.append(x[2]))
+    monkeypatch.setattr(PointJudge, "measure", lambda _, point, stage: timed.append(point))
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})
-    assert estimate.stall_time(spec, {}, range(12), workers) == (seconds, True)
+    assert estimate.stall_time(spec, None, range(12), workers) == (seconds, True)
     assert len(set(timed)) == 2
 
 

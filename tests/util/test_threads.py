@@ -17,7 +17,7 @@ import raftfast
 from raftfast._util import processes
 from raftfast.cli import progress
 from raftfast.cli.commands import sweep_progress
-from raftfast.sweeps.analysis.verification import cluster_runs
+from raftfast.sweeps import cluster_runs
 from tests.conftest import HAS_COMPILED
 from tests.support.command import environment, raftfast as command
 from tests.support.time_limits import PATIENCE_S

@@ -9,11 +9,11 @@ from raftfast.runs.long_run.evidence import Evidence, Reason
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems
 from raftfast.sweeps.analysis.decision.regret import Preference
+from raftfast.sweeps.cluster_runs import Task, measuring
 from raftfast.sweeps.point_judge import PointJudge, Stage
-from .cluster_runs import Task
 from .confirmation import Confirmation, plan_confirmation
 from .knowledge import RATE, Knowledge
-from .measurements import Measurements, measuring
+from .measurements import Measurements
 from .questions import Need, Topic
 
 _SIMULATED = Topic.CLUSTER, Topic.TRIALS, Topic.LEADER

@@ -20,6 +20,7 @@ from raftfast._util.type_aliases import Bools, Floats, Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.statistics.metric import Metric
+from raftfast.sweeps.cluster_runs import ClusterRuns, Task, measuring
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.point_judge import PointJudge, Stage, stall_outcome, stored_evidence
 from raftfast.sweeps.specs.spec import Spec
@@ -28,7 +29,6 @@ from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, StallRecord
 from raftfast.sweeps.storage.stall_columns import StallColumns
 from raftfast.sweeps.storage.sweep_file import SweepFile
 from raftfast.version import VERSION
-from .cluster_runs import ClusterRuns, Task
 
 _STORED_AT_ONCE = 500  # A query that is killed loses at most this many points of an export.
 
@@ -38,10 +38,6 @@ class _Stored(msgspec.Struct):
 
     origin: list[str]
     results: dict[str, Evidence | float | str | list[float]]
-
-
-def measuring(point: int, stage: Stage, *arguments: float) -> Task:
-    return Task(PointJudge.measure, point, (int(stage), *arguments))
 
 
 class Measurements:

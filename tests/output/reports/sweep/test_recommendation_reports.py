@@ -10,7 +10,7 @@ from matplotlib.patches import Rectangle
 
 import raftfast
 from raftfast.output.pages.notebook import report
-from raftfast.sweeps.analysis.verification.cluster_runs import ClusterRuns
+from raftfast.sweeps.cluster_runs import ClusterRuns
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
 from tests.support.figures import assert_fits

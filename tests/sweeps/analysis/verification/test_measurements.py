@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 import raftfast
-from raftfast.sweeps.analysis.verification import cluster_runs
+from raftfast.sweeps import cluster_runs
 from raftfast.sweeps.storage.lock import Lock
 from raftfast.sweeps.storage.sql_schema import text_checksum
 from tests.conftest import HAS_COMPILED
@@ -26,8 +26,8 @@ def tasks(monkeypatch):
     names = []
     run = cluster_runs._run
 
-    def recorded(judge, batch):
-        results = run(judge, batch)
+    def recorded(judge, batch, batch_s):
+        results = run(judge, batch, batch_s)
         names.extend(task.name for task in batch[: len(results)])
         return results
 

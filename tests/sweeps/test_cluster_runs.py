@@ -1,14 +1,16 @@
 """Each task runs once, and workers start only if the tasks take long."""
 
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from contextlib import nullcontext
 from itertools import pairwise
 from types import SimpleNamespace
 
 import pytest
 
-from raftfast.sweeps.analysis.verification import cluster_runs
-from raftfast.sweeps.analysis.verification.cluster_runs import ClusterRuns, Task
+from raftfast.errors import RunError
+from raftfast.sweeps import cluster_runs
+from raftfast.sweeps.cluster_runs import ClusterRuns, Task
+from raftfast.sweeps.executors import Dask
 
 
 def square(judge, point):
@@ -71,3 +73,36 @@ def test_a_batch_ends_when_its_time_is_up_and_its_other_tasks_run_later(monkeypa
         assert runs.results(tasks(*range(12))) == [point**2 for point in range(12)]
     assert calls == list(range(12))
     assert [after - before for before, after in pairwise(sorted(set(finished)))] == sizes
+
+
+@pytest.mark.parametrize(("workers", "size"), [(0, 32), (1, 32), (64, 8), (2000, 1)])
+def test_each_worker_of_dask_gets_several_batches(monkeypatch, workers, size):
+    batches = []
+
+    def submit_batch(_dask, _work, batch):
+        batches.append(batch)
+        future = Future()
+        future.set_result([task.point for task in batch])
+        return future
+
+    monkeypatch.setattr(Dask, "workers", workers)
+    monkeypatch.setattr(Dask, "submit_batch", submit_batch)
+    with ClusterRuns.of_sweep(SimpleNamespace(options=None), Dask.__new__(Dask), 2000) as runs:
+        assert runs.results(tasks(*range(2000))) == list(range(2000))
+    assert len(batches[0]) == size
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_task_that_dask_has_lost_names_its_point(monkeypatch, is_cancelled):
+    future = Future()
+    if is_cancelled:
+        future.cancel()
+        future.set_running_or_notify_cancel()
+    else:
+        future.set_exception(CancelledError())
+    monkeypatch.setattr(Dask, "workers", 1)
+    monkeypatch.setattr(Dask, "submit_batch", lambda *_: future)
+    monkeypatch.setattr(Dask, "died", lambda _, error: isinstance(error, CancelledError))
+    runs = ClusterRuns.of_sweep(SimpleNamespace(options=None), Dask.__new__(Dask), 1)
+    with runs, pytest.raises(RunError, match=r"^point 7: Dask lost its task; run the same"):
+        runs.results(tasks(7))

@@ -5,9 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 import raftfast
-from raftfast._util import processes
-from raftfast.sweeps import point_batches, stall_metrics
-from raftfast.sweeps.point_batches import PointBatches, run_first_points
+from raftfast.sweeps import cluster_runs
 from raftfast.sweeps.storage.meta_table import MetaTable
 from tests.conftest import HAS_COMPILED
 from tests.support.invented_sweeps import script_stall_metrics
@@ -25,9 +23,9 @@ def _without_contenders(monkeypatch):
 
 @pytest.fixture
 def clock(monkeypatch):
-    """The time of the batches, which passes only if a test advances it."""
-    clock = SimpleNamespace(now_s=0.0)
-    monkeypatch.setattr(point_batches, "time", SimpleNamespace(monotonic=lambda: clock.now_s))
+    """The time of the batches, which passes only by `point_s` for each scripted point."""
+    clock = SimpleNamespace(now_s=0.0, point_s=0.0)
+    monkeypatch.setattr(cluster_runs, "time", SimpleNamespace(monotonic=lambda: clock.now_s))
     return clock
 
 
@@ -51,6 +49,7 @@ def failures(monkeypatch, clock):
     failures = {}
 
     def value_of(point):
+        clock.now_s += clock.point_s
         failure = failures.get(point)
         if isinstance(failure, BaseException):
             raise failure
@@ -70,65 +69,27 @@ def failover_ms(tables=TABLES, path=None, **options):
         return [row["failover_ms"] for row in swept.rows()]
 
 
-@pytest.mark.parametrize(
-    ("points", "workers", "size"),
-    [(2000, 1, 32), (2000, 64, 8), (2000, 0, 32), (60, 2, 8), (60, 64, 1), (1, 1, 1)],
-)
-def test_each_worker_gets_several_batches(points, workers, size):
-    batches = list(PointBatches(range(points), workers=workers, are_quick=True))
-    assert len(batches[0]) == size
-    assert [point for batch in batches for point in batch] == list(range(points))
-
-
-def test_slow_points_run_alone():
-    batches = PointBatches(list(range(20)), workers=1, are_quick=False)
-    assert list(batches) == [(point,) for point in range(20)]
-    assert not list(PointBatches([], workers=1, are_quick=True))
-
-
+@pytest.mark.slow
 @pytest.mark.parametrize("point_s", [0.001, 0.04, 0.3, 0.49, 0.9, 30])
-def test_a_batch_takes_at_most_a_second_or_one_point(clock, point_s):
-    def work(spec, point):
-        clock.now_s += point_s
-        return point
-
-    batches = PointBatches(list(range(200)), workers=1, are_quick=True)
-    finished = []
-    for batch in batches:
-        began_s = clock.now_s
-        results = run_first_points(work, None, batch)
-        assert clock.now_s - began_s <= 1 or len(results) == 1
-        batches.hand_back(batch, finished=len(results))
-        finished += results
-    assert finished == list(range(200))
-
-
-def test_the_rest_of_a_slow_batch_is_shared_among_the_workers():
-    batches = PointBatches(list(range(28)), workers=1, are_quick=True)
-    batches.hand_back(next(batches), finished=2)
-    assert list(batches)[:4] == [(2, 3), (4, 5), (6,), (7, 8, 9, 10, 11, 12, 13)]
-
-
-@pytest.mark.parametrize("jobs", [1, pytest.param(3, marks=pytest.mark.slow)])
-def test_workers_also_run_the_points_that_the_last_batch_hands_back(jobs):
-    batches = PointBatches(list(range(50)), workers=jobs, are_quick=True)
-    finished = []
-    for batch, first in processes.each_result(min, batches, jobs):
-        batches.hand_back(batch, finished=1)
-        finished.append(first)
-    assert sorted(finished) == list(range(50))
+def test_a_batch_takes_at_most_a_second_or_one_point(failures, clock, transactions, point_s):
+    clock.point_s = point_s
+    assert failover_ms() == list(range(POINTS))
+    assert [point for points in transactions for point in points] == list(range(POINTS))
+    assert all(len(points) * point_s <= 1 or len(points) == 1 for points in transactions)
 
 
 @pytest.mark.slow
 def test_a_batch_is_one_transaction_and_one_step_of_progress(failures, transactions):
     reports = []
     assert failover_ms(progress=reports.append) == list(range(POINTS))
-    assert [len(points) for points in transactions] == [15, 15, 15, 15]
-    assert [report.stalled[0] for report in reports if report.stalled] == [0, 15, 30, 45, 60]
+    assert [len(points) for points in transactions] == [30, 15, 8, 4, 2, 1]
+    done = [report.stalled[0] for report in reports if report.stalled]
+    assert done == [0, 30, 45, 53, 57, 59, 60]
 
 
 @pytest.mark.slow
-def test_precise_points_are_stored_one_by_one(failures, transactions):
+def test_slow_precise_points_are_stored_one_by_one(failures, clock, transactions):
+    clock.point_s = 0.6
     failover_ms({**TABLES, "trials": 10_001})
     assert transactions == [[point] for point in range(POINTS)]
 
@@ -138,7 +99,8 @@ def timeout_ms(low_ms, high_ms, u):
 
 
 @pytest.mark.slow
-def test_points_with_code_are_stored_one_by_one(failures, transactions):
+def test_slow_points_with_code_are_stored_one_by_one(failures, clock, transactions):
+    clock.point_s = 0.6
     vary = {**TABLES["sweep"], "strategy": [timeout_ms, "slots"]}
     with raftfast.sweep(vary=vary, trials=1, stalls=STALLS, jobs=1, executor="threads") as swept:
         assert swept["rough"].all()
@@ -158,7 +120,7 @@ def test_an_unexpected_error_loses_no_point_before_it(failures, transactions, tm
     failures[20] = MemoryError()
     with pytest.raises(MemoryError):
         failover_ms(path=tmp_path / "s.db")
-    assert transactions == [list(range(15)), list(range(15, 20))]
+    assert transactions == [list(range(20))]
     failures.clear()
     assert failover_ms(path=tmp_path / "s.db") == list(range(POINTS))
     assert [point for points in transactions for point in points] == list(range(POINTS))
@@ -166,8 +128,8 @@ def test_an_unexpected_error_loses_no_point_before_it(failures, transactions, tm
 
 @pytest.mark.slow
 def test_ctrl_c_ends_a_batch_at_once_and_keeps_the_earlier_batches(failures, tmp_path):
-    failures[20] = KeyboardInterrupt()
-    with pytest.raises(KeyboardInterrupt, match="the stall metrics of 15 of 60 points are stored"):
+    failures[40] = KeyboardInterrupt()
+    with pytest.raises(KeyboardInterrupt, match="the stall metrics of 30 of 60 points are stored"):
         failover_ms(path=tmp_path / "s.db")
 
 
@@ -184,10 +146,7 @@ def test_all_executors_finish_the_batches_that_run_out_of_time(monkeypatch, exec
             records = swept._store.meta.stall_records()
         return {point: record.values for point, record in records.items() if record.is_rough}
 
-    def run_two_points(work, spec, batch):
-        return [work(spec, point) for point in batch[:2]]
-
     expected = rough_metrics(jobs=1, executor="threads")
     assert len(expected) == POINTS
-    monkeypatch.setattr(stall_metrics, "run_first_points", run_two_points)
+    monkeypatch.setattr(cluster_runs, "_SWEEP_BATCH_S", 0)
     assert rough_metrics(jobs=2, executor=executor) == expected

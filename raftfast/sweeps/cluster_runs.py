@@ -1,0 +1,161 @@
+"""Simulates the clusters of single points of a finished sweep, on all cores if that takes long.
+
+Handing a task over can take as long as running it, so tasks run in batches. Their running times
+differ widely, so a worker stops when its time is up, and hands the rest of its batch back.
+"""
+
+import math
+import time
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from contextlib import ExitStack
+from functools import partial
+from typing import Any, NamedTuple
+
+from raftfast._util import cores, processes
+from raftfast._util.interrupts import POLL_S, Background
+from raftfast._util.type_aliases import Progress
+from raftfast.errors import RunError
+from .executors import Dask, Executor, strategy_calls
+from .point_judge import PointJudge, Stage
+from .specs.spec import Spec
+
+_IN_PROCESS_S = 0.4
+"""Worker processes start after this time, because most sweeps need less than that in total."""
+_BATCH_S = 0.05  # A search waits for all its questions, so its batches are short.
+_SWEEP_BATCH_S = 0.5
+"""A sweep stores each batch, which keeps the main process busy for up to several milliseconds.
+Shorter batches would supply only a few workers, and longer ones would lose more if it is killed."""
+_BATCH_MAX = 32
+
+
+class Task(NamedTuple):
+    """A call of a method of `PointJudge` with the number of a point, and further `arguments`."""
+
+    function: Callable[..., Any]
+    point: int
+    arguments: tuple[Any, ...] = ()
+
+    @property
+    def name(self) -> str:
+        return f"{self.function.__name__} {self.point} {self.arguments}"
+
+
+def measuring(point: int, stage: Stage, *arguments: float) -> Task:
+    return Task(PointJudge.measure, point, (int(stage), *arguments))
+
+
+def _run(judge: PointJudge, batch: Sequence[Task], batch_s: float) -> list[Any]:
+    """Return the results of as many tasks as start within `batch_s`, and at least one."""
+    last_start = time.monotonic() + batch_s
+    results = []
+    for task in batch:
+        try:
+            results.append(task.function(judge, task.point, *task.arguments))
+        except Exception:
+            if not results:
+                raise
+            break  # Save the earlier results. This task begins the next batch, and raises again.
+        if time.monotonic() > last_start:
+            break
+    return results
+
+
+def _run_remotely(
+    options: Mapping[str, Any] | None, batch_s: float, spec: Spec, batch: Sequence[Task]
+) -> list[Any]:
+    return _run(PointJudge(spec, options), batch, batch_s)
+
+
+class ClusterRuns(ExitStack):
+    """Runs each task once. Leaving the `with` block ends the worker processes.
+
+    `known` has the results of earlier tasks by their names, and receives the new results.
+    `progress` receives the number of tasks that have been run, and their `total`, or 0 if unknown.
+    """
+
+    def __init__(
+        self, judge: PointJudge, jobs: int | None, progress: Progress | None, known: dict[str, Any]
+    ) -> None:
+        super().__init__()
+        self._judge = judge
+        self._workers = cores.workers(jobs)
+        self._progress = progress
+        self._known = known
+        self._finished = 0
+        self.total = 0
+        self._batch_s = _BATCH_S
+        self._dask: Dask | None = None
+        self._workers_due = time.monotonic() + _IN_PROCESS_S
+        self._may_start_workers = self._workers > 1
+        self._submit: Callable[[list[Task]], Future[list[Any]]] = self._run_in_thread
+        self._running_max = 1
+
+    @classmethod
+    def of_sweep(cls, judge: PointJudge, workers: Executor, tasks: int) -> ClusterRuns:
+        """Prepare for the points of a running sweep, whose `workers` have finished its trials."""
+        if isinstance(workers, Dask):
+            runs = cls(judge, 1, progress=None, known={})
+            runs._dask = workers
+        else:
+            workers.close()  # Their threads would keep new workers from being forked.
+            runs = cls(judge, min(workers.workers, tasks), progress=None, known={})
+        runs._batch_s = _SWEEP_BATCH_S
+        runs._workers_due = -math.inf
+        return runs
+
+    def results(self, tasks: Sequence[Task]) -> list[Any]:
+        missing = [task for task in dict.fromkeys(tasks) if task.name not in self._known]
+        for finished in self.each_batch(missing):
+            self._known.update((task.name, result) for task, result in finished.items())
+        return [self._known[task.name] for task in tasks]
+
+    def each_batch(self, tasks: Sequence[Task]) -> Iterator[dict[Task, Any]]:
+        """Run all these tasks, even known ones, and yield their results in any order."""
+        waiting = deque(tasks)
+        running: dict[Future[list[Any]], list[Task]] = {}
+        while waiting or running:
+            self._choose_workers()
+            while waiting and len(running) < self._running_max:
+                # The batches shrink towards the end, so that the workers finish together.
+                size = min(math.ceil(len(waiting) / (2 * self._running_max)), _BATCH_MAX)
+                batch = [waiting.popleft() for _ in range(size)]
+                running[self._submit(batch)] = batch
+            for future in wait(running, POLL_S, FIRST_COMPLETED).done:
+                batch = running.pop(future)
+                if self._dask and self._dask.has_lost(future):
+                    problem = f"point {batch[0].point}: Dask lost its task"
+                    raise RunError(f"{problem}; run the same command again")
+                results = future.result()
+                self._finished += len(results)
+                waiting.extendleft(reversed(batch[len(results) :]))
+                yield dict(zip(batch, results, strict=False))
+            self._report()
+
+    def _run_in_thread(self, batch: list[Task]) -> Future[list[Any]]:
+        """Run a batch beside this thread, which must show progress and react to Ctrl-C."""
+        thread = Background(partial(_run, self._judge, batch, self._batch_s))
+        thread.start()
+        while not thread.wait(POLL_S):
+            self._report()
+        thread.join()  # It would keep the workers from being forked.
+        future: Future[list[Any]] = Future()
+        future.set_result(thread.result())
+        return future
+
+    def _choose_workers(self) -> None:
+        if self._dask:
+            remote_work = partial(_run_remotely, self._judge.options, self._batch_s)
+            self._submit = partial(self._dask.submit_batch, remote_work)
+            self._running_max = 2 * self._dask.workers + 1  # Workers may join or leave at any time.
+        elif self._may_start_workers and time.monotonic() >= self._workers_due:
+            self._may_start_workers = False
+            work = partial(_run, self._judge, batch_s=self._batch_s)
+            behaviour = partial(strategy_calls, self._judge.spec)
+            submitter = processes.submitter(work, self._workers, behaviour)
+            self._submit, self._running_max = self.enter_context(submitter)
+
+    def _report(self) -> None:
+        if self._progress is not None:
+            self._progress(self._finished, self.total)

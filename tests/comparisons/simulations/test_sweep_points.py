@@ -5,8 +5,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario, run, sweep
-from raftfast.comparisons.sides import Trials
-from raftfast.comparisons.simulations.sweep_points import HistogramColumns
+from raftfast.comparisons.sides import HistogramColumns, Trials
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.histograms import Histograms
 from validation.cases.known_pairs import compare

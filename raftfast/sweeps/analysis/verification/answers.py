@@ -50,6 +50,7 @@ def answer(
             known.probed.add(cell)
             if result:
                 known.reject(cell, Evidence.of_flaw(Reason.DEPOSED, result))
+    known.refresh_costs(list({need.row for need in simulated}))
 
 
 def _task(known: Knowledge, need: Need) -> Task:

@@ -34,7 +34,7 @@ from .clusters import Clusters
 from .confirmation import Confirmation
 from .dominance import Dominance
 from .measurements import is_open
-from .trial_bounds import Cell, TrialBounds
+from .trial_bounds import Cell, Rows, TrialBounds
 
 RATE = STALL_COLUMNS.index(NEEDLESS)
 _WIDENING = 2
@@ -43,6 +43,7 @@ _REFUTING_WIDTHS = 3  # Among thousands of intervals, some miss a bound by chanc
 _TOLERANCE = 0.005  # A time that is not precise must hope to be better by this fraction.
 _ROUGH_LEASES_FACTOR = 2  # A rough count of lost leases decides only beyond this factor.
 _UNLIMITED = 1e12
+_ALL = slice(None)
 
 
 @dataclass
@@ -94,6 +95,7 @@ class Knowledge:
         unconfirmed_columns: The columns in which a confirmation has failed.
         current_leases: The leases that clients lose in a month with the current configuration.
         answers: The number of answered questions of each kind.
+        hope_costs, expected_costs: `hopes` and `expected` on the scale of the decision.
     """
 
     def __init__(self, setup: Setup) -> None:
@@ -110,7 +112,8 @@ class Knowledge:
         has_value = self.is_metric_measured | ~np.isnan(readings.estimates.value)
         self.defects[self.is_usable & has_value & setup.grid.is_safe[:, None]] = 0
 
-        self.stages = np.zeros(shape, dtype=np.int8)
+        # A grid has many rows and few columns, so the search is faster in column-major order.
+        self.stages = np.zeros(shape, dtype=np.int8, order="F")
         self.values = np.full((*shape, len(STALL_COLUMNS)), np.nan)
         self.is_open = np.zeros(shape, dtype=bool)
         self.confirmed: dict[Cell, Evidence] = {}
@@ -134,7 +137,10 @@ class Knowledge:
         self._may_pass = np.zeros(shape, dtype=bool)
         self._lowest = np.zeros(shape)  # The measured bound on the metric, or its precise value.
         self._measured = np.full(shape, np.inf)
-        self._update(slice(None))
+        self._update(_ALL)
+        self.hope_costs = np.array(self._stored_costs.values, order="F")
+        self.expected_costs = np.array(self._stored_costs.values, order="F")
+        self.refresh_costs(_ALL)
 
     @cached_property
     def first_stage(self) -> Stage:
@@ -209,28 +215,29 @@ class Knowledge:
             is_measured[list(filter(self.is_flawed, self.failures))] = True
         return is_measured
 
-    def hopes(self) -> Floats:
+    def hopes(self, rows: Rows = _ALL) -> Floats:
         """Return the best value of a measured metric that each cell may have."""
+        stages = self.stages[rows]
+        hopes = self._lowest[rows]
         if self.setup.question.largest:
-            return np.where(self.stages >= Stage.ROUGH, self._lowest, _UNLIMITED)
-        hopes = self._lowest
+            return np.where(stages >= Stage.ROUGH, hopes, _UNLIMITED)
         if self.setup.bounds:
-            hopes = np.maximum(hopes, self.setup.bounds.lowest_ms)
+            hopes = np.maximum(hopes, self.setup.bounds.lowest_ms(rows))
         if is_time(self.setup.question.by):
             hopes = (1 + _TOLERANCE) * hopes
-        return np.where(
-            self.stages == Stage.PRECISE, self._measured, np.minimum(hopes, self._measured)
-        )
+        measured = self._measured[rows]
+        return np.where(stages == Stage.PRECISE, measured, np.minimum(hopes, measured))
 
-    def expected(self) -> Floats:
+    def expected(self, rows: Rows = _ALL) -> Floats:
         """Return the metric of each cell, with the trials' estimate if it was not measured."""
         if not self.is_metric_measured:
-            return self.setup.readings.estimates.value
-        unmeasured = self.hopes()
+            return self.setup.readings.estimates.value[rows]
+        unmeasured = self.hopes(rows)
         if self.setup.bounds:
-            unmeasured = np.maximum(unmeasured, self.setup.bounds.expected_ms)
-        expected = np.where(np.isinf(self._measured), unmeasured, self._measured)
-        return np.where(self.is_usable, expected, np.nan)
+            unmeasured = np.maximum(unmeasured, self.setup.bounds.expected_ms[rows])
+        measured = self._measured[rows]
+        expected = np.where(np.isinf(measured), unmeasured, measured)
+        return np.where(self.is_usable[rows], expected, np.nan)
 
     def costs(self) -> Costs:
         """Return the `expected` values on the scale of the decision."""
@@ -246,16 +253,16 @@ class Knowledge:
         high = np.where(is_precise, high, value + reach)
         return self._costs_of(Estimates(value, low, high))._replace(may_lead=is_precise)
 
-    def as_costs(self, values: Floats, may_win: Bools) -> Floats:
-        """Put values of the metric on the scale of the decision. Rows that cannot win get inf."""
-        question = self.setup.question
-        if not self.is_metric_measured:
-            values = self._stored_costs.values
-        elif is_time(question.by):
-            values = np.log(np.maximum(values, TIME_MIN_MS))
-        elif question.largest:
-            values = -values
-        return np.where(may_win[:, None], values, np.inf)
+    def refresh_costs(self, rows: Rows) -> None:
+        """Update `hope_costs` and `expected_costs` after new answers about these rows."""
+        if self.is_metric_measured:
+            self.hope_costs[rows] = self._as_costs(self.hopes(rows))
+            self.expected_costs[rows] = self._as_costs(self.expected(rows))
+
+    def _as_costs(self, values: Floats) -> Floats:
+        if is_time(self.setup.question.by):
+            return np.asarray(np.log(np.maximum(values, TIME_MIN_MS)))
+        return -values if self.setup.question.largest else values
 
     @cached_property
     def _stored_costs(self) -> Costs:
@@ -354,8 +361,9 @@ class Knowledge:
         value = self._measured[cell] = _copy(self.values[cell], question.by, estimates, cell)
         best_end = estimates.high if question.largest else estimates.low
         self._lowest[cell] = value if self.stage(cell) == Stage.PRECISE else best_end[cell]
-        if self.setup.bounds:
-            self.setup.bounds.test(cell, value + _REFUTING_WIDTHS * (estimates.high[cell] - value))
+        at_most = value + _REFUTING_WIDTHS * (estimates.high[cell] - value)
+        if self.setup.bounds and self.setup.bounds.lower_if_refuted(cell, at_most):
+            self.refresh_costs(_ALL)
 
     def _judge_rate(self, cell: Cell, stage: Stage, evidence: Evidence) -> None:
         row, column = cell
@@ -415,7 +423,7 @@ class Knowledge:
         if failures:
             self.lost_leases[row] = max(failures.values())
 
-    def _update(self, rows: slice | list[int]) -> None:
+    def _update(self, rows: Rows) -> None:
         passes = self.defects[rows] == 0
         for limit in self.setup.readings.limits:
             passes &= limit.is_met[rows]

@@ -79,7 +79,7 @@ def rival_needs(known: Knowledge) -> list[Need]:
         pilots = setup.bounds.pilots(may_win)
         if pilots:
             return [Need(Topic.CLUSTER, row, column, Stage.ROUGH) for row, column in pilots]
-    hopes = known.as_costs(known.hopes(), may_win)
+    hopes = np.where(may_win[:, None], known.hope_costs, np.inf)
     is_exact = known.is_exact() & may_win[:, None]
     candidates = np.where(is_exact | ~is_exact.any(axis=0), hopes, np.inf)
     if needs := _leader_needs(known, may_win, candidates):
@@ -88,18 +88,17 @@ def rival_needs(known: Knowledge) -> list[Need]:
     # Better leaders would only raise these regrets, so they suffice to rule out rivals.
     best = candidates.min(axis=0)
     regrets = hopes - best
-    expected = known.as_costs(known.expected(), may_win) - best
     worst_regrets = regrets.max(axis=1)
     first = int(worst_regrets.argmin())
-    if not (needs := _rival_needs(known, may_win, first, expected)):
+    if not (needs := _rival_needs(known, may_win, first, best)):
         near = near_best(regrets, may_win, TIME_BAND if is_time(setup.question.by) else 0.0)
         if unknown := [Need(Topic.MARGIN, row) for row in near if row not in known.preferences]:
             return unknown
         winner = safest_of(near, regrets, known.preferences)
-        return _rival_needs(known, may_win, winner, expected) or _regret_needs(known, winner)
+        return _rival_needs(known, may_win, winner, best) or _regret_needs(known, winner)
     kind = needs[0].kind
     for row in _runners_up(worst_regrets, _width(known, needs[0], len(needs))):
-        further = _rival_needs(known, may_win, row, expected)
+        further = _rival_needs(known, may_win, row, best)
         if not further:
             break
         needs += [need for need in further if need.kind == kind]
@@ -151,7 +150,7 @@ def _regret_needs(known: Knowledge, row: int) -> list[Need]:
     may_win = known.may_win()
     if not (known.is_metric_measured and may_win[row] and known.is_exact()[row].all()):
         return []
-    hopes = known.as_costs(known.hopes(), may_win)
+    hopes = np.where(may_win[:, None], known.hope_costs, np.inf)
     exact = np.where(known.is_exact(), hopes, np.inf)
     worst_regret = (hopes[row] - exact.min(axis=0)).max()
     is_contested = hopes[row] - hopes.min(axis=0) > worst_regret
@@ -175,10 +174,10 @@ def _leader_needs(known: Knowledge, may_win: Bools, costs: Floats) -> list[Need]
     return needs
 
 
-def _rival_needs(known: Knowledge, may_win: Bools, row: int, regrets: Floats) -> list[Need]:
+def _rival_needs(known: Knowledge, may_win: Bools, row: int, best: Floats) -> list[Need]:
     """One condition can rule out a rival, so begin with the most doubtful ones."""
     is_precise = known.stages[row] == Stage.PRECISE
-    doubts = np.where(is_precise, -np.inf, regrets[row])
+    doubts = np.where(is_precise, -np.inf, known.expected_costs[row] - best)
     count = max(is_precise.sum(), 1)
     needs = _step(known, may_win, row, np.argsort(-doubts, kind="stable")[:count].tolist())
     return [need._replace(is_of_rival=True) for need in needs]

@@ -20,6 +20,7 @@ from raftfast.sweeps.specs.spec import Spec
 
 Cell = tuple[int, int]
 """The row of a configuration and the column of a condition."""
+Rows = slice | list[int]
 
 _STATISTICS = {"failover_ms": "mean", "failover_p99_ms": "p99"}
 _TAIL_WEIGHTS = {"p90": 0.5, "p95": 0.4, "p99": 0.1}
@@ -61,9 +62,8 @@ class TrialBounds:
             self._lowest_ms[self._has_memory] = detections_ms[self._has_memory]
         self._lowest_ms[is_unrelated] = 0
 
-    @property
-    def lowest_ms(self) -> Floats:
-        return np.asarray(self._factors[self._families, None] * self._lowest_ms)
+    def lowest_ms(self, rows: Rows) -> Floats:
+        return np.asarray(self._factors[self._families[rows], None] * self._lowest_ms[rows])
 
     def pilots(self, may_win: Bools) -> list[Cell]:
         """Return a point of each family with memory, whose measurement tests the family's bounds.
@@ -87,12 +87,14 @@ class TrialBounds:
         self.expected_ms[cell] = time_ms
         self._lowest_ms[cell] = max(time_ms - _ERRORS[stage] * error_ms, 0)
 
-    def test(self, cell: Cell, at_most_ms: float) -> None:
-        """Take note of the longest time that a measurement allows."""
+    def lower_if_refuted(self, cell: Cell, at_most_ms: float) -> bool:
+        """Heed the longest time that a measurement allows. Return whether any bound has changed."""
         row, _ = cell
         family = self._families[row]
-        if at_most_ms < self._factors[family] * self._lowest_ms[cell]:
+        is_refuted = bool(at_most_ms < self._factors[family] * self._lowest_ms[cell])
+        if is_refuted:
             self._factors[family] = at_most_ms / self._lowest_ms[cell]
+        return is_refuted
 
 
 def _is_unrelated(scenario: Scenario) -> bool:

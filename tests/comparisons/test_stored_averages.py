@@ -81,3 +81,13 @@ def test_an_excessive_rate_names_its_cause_as_for_scenarios(crashes):
     with raftfast.sweep("paper", vary=vary, trials=50, crashes_per_month=crashes, jobs=1) as result:
         compared = raftfast.compare(result, by="loss")
     assert "with loss=0.05 come mostly from message loss" in " ".join(str(compared).split())
+
+
+def test_separated_samples_keep_their_verdict_if_few_groups_are_compared():
+    vary = {"election.low": [150, 1500], "latency": list(range(1, 16)), "seed": list(range(40))}
+    with raftfast.sweep("paper", vary=vary, trials=500, jobs=1, **{"election.ratio": 2}) as result:
+        quick = compare_points(result, "election.low", only_shown=True, only_averages=True)
+    assert len(quick.pairs) < 100
+    rows = [row for pair in quick.pairs for row in pair.rows if row.metric == "election_ms.p99"]
+    assert {row.verdict for row in rows} == {"higher"}
+    assert all(row.p_corrected == row.p for row in rows)

@@ -359,10 +359,14 @@ class Knowledge:
         question = self.setup.question
         estimates = self.setup.readings.estimates
         value = self._measured[cell] = _copy(self.values[cell], question.by, estimates, cell)
-        best_end = estimates.high if question.largest else estimates.low
-        self._lowest[cell] = value if self.stage(cell) == Stage.PRECISE else best_end[cell]
+        bounds = self.setup.bounds
+        # A rough interval misses the precise value more often than a tight bound does.
+        if not (bounds and bounds.is_tight[cell]):
+            self._lowest[cell] = estimates.high[cell] if question.largest else estimates.low[cell]
+        if self.stage(cell) == Stage.PRECISE:
+            self._lowest[cell] = value
         at_most = value + _REFUTING_WIDTHS * (estimates.high[cell] - value)
-        if self.setup.bounds and self.setup.bounds.lower_if_refuted(cell, at_most):
+        if bounds and bounds.lower_if_refuted(cell, at_most):
             self.refresh_costs(_ALL)
 
     def _judge_rate(self, cell: Cell, stage: Stage, evidence: Evidence) -> None:

@@ -70,6 +70,21 @@ def test_the_winner_is_as_good_as_that_of_measuring_every_point(monkeypatch, see
     assert found.is_precise[found.decision.leaders, [0, 1]].all()
 
 
+def test_a_rough_time_rules_out_no_point_whose_trials_are_fast(monkeypatch):
+    precise_ms = [1000, 900]
+
+    def measure(_judge, point, stage):
+        time_ms = precise_ms[point] if stage == Stage.PRECISE else 1200
+        return stored_evidence([time_ms, time_ms - 10, time_ms + 10] * 3 + [0, 0, 0])
+
+    monkeypatch.setattr(PointJudge, "measure", measure)
+    vary = {"election_ms": ["150..300", "200..400"]}
+    with raftfast.sweep("paper", vary=vary, stalls=(1, 10), trials=100, jobs=1) as result:
+        search = Search.of(result, Question(result, None, (), None, None))
+        with result._measurements.session(None):
+            assert search.run(listed=1, is_explained=False).winner == 1
+
+
 @pytest.mark.parametrize(("last_ms", "regret"), [(950, 1 / 9), (800, 1 / 4)])
 def test_a_better_leader_is_measured_only_if_it_could_raise_the_winners_regret(
     monkeypatch, last_ms, regret

@@ -122,11 +122,14 @@ def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
 @pytest.mark.slow
 def test_interrupted_stalls_say_how_to_resume(tmp_path):
     def interrupt(progress):
-        if progress.stalled == (1, 4):
+        if progress.stalled and progress.stalled[0]:
+            stored.append(progress.stalled[0])
             raise KeyboardInterrupt
 
-    with pytest.raises(KeyboardInterrupt, match=r"metrics of 1 of 4 points .* to resume"):
+    stored = []  # The first batch has one or two points, depending on their speed.
+    with pytest.raises(KeyboardInterrupt, match=r"metrics of [12] of 4 .* to resume") as raised:
         raftfast.sweep(SHORT, tmp_path / "a.db", progress=interrupt, shard=(1, 1), **STALLS)
+    assert f"metrics of {stored[0]} of 4 points" in str(raised.value)
 
 
 def test_a_sweep_that_leaves_points_unfinished_fails(monkeypatch):

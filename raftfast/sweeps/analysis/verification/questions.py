@@ -346,7 +346,9 @@ def _inherited_needs(known: Knowledge, row: int) -> list[Need]:
     stages = known.inherited[row]
     columns = [int(stages.argmax())] if stages.any() else []
     if stages.max() != Stage.CONFIRMED:
-        return _cells(known, row, columns, known.first_stage)
+        # An open cell already has the first stage.
+        first_needs = _cells(known, row, columns, known.first_stage)
+        return first_needs or _larger_samples(known, row, columns)
     if row not in known.confirmations:
         return [Need(Topic.HAZARDS, row)]
     return _cells(known, row, columns, Stage.CONFIRMED)

@@ -98,19 +98,31 @@ def test_a_clear_failure_rejects_the_riskier_configurations_by_bisection():
     assert len(runs.tasks) < 40
 
 
-def test_rates_that_only_a_precise_sample_decides_are_bisected_too():
-    class NearTheLimit(ScriptedRuns):
-        def _result(self, task):
-            super()._result(task)
-            rate = 1.02 if task.point < 137 else 0.5
-            margin = 0.01 if task.arguments == (Stage.PRECISE,) else 0.1
-            return stored_evidence([100.0] * 9 + [rate, rate - margin, rate + margin])
+class NearTheLimit(ScriptedRuns):
+    """Only a precise sample shows that the first 137 points exceed the limit."""
 
+    def _result(self, task):
+        super()._result(task)
+        rate = 1.02 if task.point < 137 else 0.5
+        margin = 0.01 if task.arguments == (Stage.PRECISE,) else 0.1
+        return stored_evidence([100.0] * 9 + [rate, rate - margin, rate + margin])
+
+
+def test_rates_that_only_a_precise_sample_decides_are_bisected_too():
     spec = spec_of({TIMEOUT: list(range(1000, 21_000, 100))})
     runs = NearTheLimit(spec, has_stalls=True)
     needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
     assert recommended(spec, limits=[needless], runs=runs).winner == 137
     assert sum(stage == Stage.PRECISE for _, stage in runs.tasks) < 40
+
+
+def test_a_listed_row_with_an_open_rate_is_measured_although_it_has_inherited_a_failure():
+    spec = spec_of({TIMEOUT: list(range(1000, 21_000, 100))})
+    needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
+    search = search_of(spec, limits=[needless], runs=NearTheLimit(spec, has_stalls=True))
+    found = search.run(listed=spec.size)
+    assert set(found.unstable) == set(range(137))
+    assert (needless.estimates.value[:137] == 1.02).all()
 
 
 def test_a_failure_says_nothing_about_another_family():

@@ -8,6 +8,7 @@ from raftfast import InputError, Scenario, run, sweep
 from raftfast.comparisons.sides import HistogramColumns, Trials
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.histograms import Histograms
+from tests.support.command import raftfast as run_command
 from validation.cases.known_pairs import compare
 
 SPEC = {
@@ -130,6 +131,29 @@ def test_groups_without_the_reference_are_counted(tmp_path):
         found = raftfast.compare(result, by="network.loss")
     assert found.skipped == 2
     assert {pair.group["cluster.nodes"] for pair in found.pairs} == {3}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("latencies", [1, 80])
+@pytest.mark.parametrize("heartbeats", [[100, 200, 400], [100, 120, 150, 200, 300, 400]])
+def test_averages_over_different_groups_stand_beside_their_own_reference(
+    tmp_path, heartbeats, latencies
+):
+    vary = {"election-timeout": [1000, 2000], "heartbeat-interval": heartbeats}
+    vary["latency"] = [1 + step / 100 for step in range(latencies)]
+    with pytest.warns(raftfast.Notice, match="skipped"):
+        result = sweep("etcd", tmp_path / "s.db", vary=vary, trials=200, jobs=1)
+    with result:
+        means_ms = {}
+        for heartbeat in 100, 400:
+            where = f"election-timeout=2000 and heartbeat-interval={heartbeat}"
+            means_ms[heartbeat] = np.mean(
+                [row["election_ms.mean"] for row in result.rows((), where)]
+            )
+    text = run_command("compare", "s.db", "--by", "heartbeat-interval", cwd=tmp_path).stdout
+    (row,) = (line.split() for line in text.splitlines() if line.startswith("400 "))
+    assert list(map(float, row[1:3])) == pytest.approx(list(means_ms.values()), rel=1e-3)
+    assert "*" not in text and "only in the groups that have both" in " ".join(text.split())
 
 
 @pytest.mark.parametrize(

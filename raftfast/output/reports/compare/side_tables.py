@@ -29,6 +29,7 @@ class SideTables:
         self._pairs = pairs
         self._medium = medium
         self._sides = summary.sides(pairs)
+        self._share_reference = summary.share_reference(pairs)
         self._compared_count = 1 if medium.is_terminal else _COMPARED_IN_HTML
 
     def values(self) -> list[Item]:
@@ -40,7 +41,7 @@ class SideTables:
         if not distinct:
             return []
         compared = distinct[: self._compared_count]
-        others = distinct[self._compared_count :]
+        others = distinct[self._compared_count :] if self._share_reference else []
         table = self._table(compared, others)
         return [table, *self._legend([table], compared)]
 
@@ -71,6 +72,8 @@ class SideTables:
         interval_places = []
         for metric in compared:
             values, intervals, verdicts = self._differences(metric)
+            if not self._share_reference:
+                columns.append(self._own_references(metric))
             columns += [values, intervals]
             interval_places.append(len(columns) - 1)
             columns.append(verdicts)
@@ -84,7 +87,9 @@ class SideTables:
             spare = self._spare_places(compared, places, interval_places)
         header, cells = zip(*columns, strict=True)
         rows = list(zip(*cells, strict=True))
-        ordered = [rows[side] for side in self._sides.order]
+        # Without a shared reference, the first side has no single value.
+        sides = self._sides.order if self._share_reference else filter(None, self._sides.order)
+        ordered = [rows[side] for side in sides]
         return Table(header, ordered, left, gap=1, spare=spare, keys=keys)
 
     def _spare_places(
@@ -165,6 +170,16 @@ class SideTables:
             if _is_worse(pair, metric):
                 values[side] = WORSE + values[side]
         return heading, values
+
+    def _own_references(self, metric: str) -> Column:
+        """Return the reference's average over the groups of each side."""
+        reference = self._summary.short_label(self._summary.compared.reference)
+        rows = (_metric_row(pair, metric) for pair in self._pairs)
+        cells = [
+            metrics.value(metric, row.reference, row.reference_at_least) if row else ""
+            for row in rows
+        ]
+        return TwoLines(f"with {reference}"), ["", *cells]
 
     def _differences(self, metric: str) -> list[Column]:
         heading, values = self._values(metric)

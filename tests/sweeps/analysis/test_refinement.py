@@ -202,3 +202,11 @@ def test_planning_shows_progress(monkeypatch):
     monkeypatch.setattr("raftfast.cli.progress.LINE_EVERY_S", 0)
     done = run_command("sweep", *COARSE.split(), "-n", "500", "--refine", cwd=Path.cwd())
     assert "1 of up to 2 configurations planned" in done.stderr
+
+
+@pytest.mark.slow
+def test_the_finer_sweep_keeps_the_current_setting():
+    text = sweep(
+        "etcd -p election-timeout=3000 -L election-timeout=1000,1400,3000 --refine --stalls 0/day"
+    )
+    assert "Use election-timeout = 1200" in text and "than with your current 3000" in text

@@ -9,6 +9,7 @@ configuration lies there, and permitted values beyond it may do better.
 
 from contextlib import suppress
 from functools import cached_property
+from itertools import islice
 
 from raftfast._util.arguments import spelled
 from raftfast._util.wording import joined
@@ -18,6 +19,8 @@ from raftfast.sweeps.analysis.decision.regret import ADVISED_GAIN
 from raftfast.sweeps.analysis.next_sweep import (
     Gap,
     Rejected,
+    find_gap,
+    is_between_failures,
     lacks_stability,
     limiting_lease,
     open_edges,
@@ -48,7 +51,7 @@ class NextValues:
             return []
         if lacks_stability(self.recommendation):
             return [self._safer_values()]
-        if self._gaps or self.rejected:
+        if self._gaps or self.rejected or is_between_failures(self.recommendation):
             return []
         return self._values_beyond()
 
@@ -88,6 +91,11 @@ class NextValues:
     def _gaps(self) -> list[Gap]:
         if self.refinement:
             return self.refinement.gaps
+        if is_between_failures(self.recommendation):
+            closest = int(self.recommendation.decision.order[0])
+            unstable = sorted(self.recommendation.unstable)
+            gaps = (find_gap(self.recommendation, closest, row) for row in unstable)
+            return list(islice(filter(None, gaps), 1))
         if self.recommendation.is_default:  # --refine has found no value that could win.
             return []
         return [self.rejected.gap] if self.rejected and self.rejected.gap else []

@@ -302,7 +302,8 @@ def _group_question(
 ) -> Question | None:
     with suppress(NoSettingsError):  # The column may be a key, or the sample may be mixed.
         question = Question(result, by, where, over=None, largest=largest)
-        if not set(question.choices) <= set(per):
+        groups_are_points = set(result.spec.keys) <= set(per)
+        if question.choices and not groups_are_points:
             return question
     return None
 

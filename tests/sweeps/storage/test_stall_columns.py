@@ -108,7 +108,7 @@ def test_every_format_says_which_points_are_rough(tmp_path):
     assert texts["md"].splitlines()[0].endswith(b"| rough |")
     parquet = pytest.importorskip("pyarrow.parquet")
     assert parquet.read_table(io.BytesIO(texts["parquet"]))["rough"].to_pylist() == flags
-    for options in (["--per", "scale"], ["--worst"], ["--frontier", "needless_per_month"]):
+    for options in (["--per", "scale,latency"], ["--worst"], ["--frontier", "needless_per_month"]):
         table = command.raftfast("top", "s.db", "--by", "failover_ms", *options, cwd=tmp_path)
         assert "rough rows" in " ".join(table.stdout.split())
 
@@ -262,7 +262,7 @@ def test_plots_say_which_points_are_rough():
         for keywords, expected in [
             ({}, "\N{ALMOST EQUAL TO}: the stall metrics are rough"),
             ({"metric": "failover_ms", "x": "scale", "y": "latency"}, caption),
-            ({"metric": "failover_ms", "per": "scale"}, caption),
+            ({"metric": "failover_ms", "per": "scale,latency"}, caption),
             ({"metric": "p99", "frontier": "needless_per_month"}, caption),
         ]:
             figure = np.ravel(result.plot(**keywords))[0].figure

@@ -155,6 +155,13 @@ def test_the_only_configuration_of_a_group_must_be_stable(stalls):
         assert [row["point"] for row in rows] == [0, None]
 
 
+@pytest.mark.parametrize("stalls", [None, (0.01, (1, 5))])
+def test_a_group_for_each_value_of_the_only_choice_is_judged_in_its_worst_condition(stalls):
+    vary = {"election.low": [150, 1000], "latency": [1, 140]}
+    with raftfast.sweep("paper", vary=vary, stalls=stalls, trials=200, jobs=1) as result:
+        assert [row["point"] for row in result.top(per="election.low")] == [None, 3]
+
+
 def test_each_group_keeps_the_safeguards(tmp_path):
     sweep = "sweep etcd -L election-timeout=500,1000,2000 -L latency=1,5 -n 200 -o s.db"
     run_command(*sweep.split(), cwd=tmp_path)

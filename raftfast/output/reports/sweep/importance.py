@@ -18,6 +18,7 @@ from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.scenarios.strategies.named_strategies import without_formula
 from raftfast.statistics.metric import Metric
+from raftfast.sweeps.analysis.decision.cells import is_from_stalls
 from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
 from raftfast.sweeps.analysis.importance import Importance
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
@@ -161,11 +162,14 @@ def _limitations(ranking: Importance) -> list[str]:
     if _measured(ranking) and not has_intervals(ranking):
         why = "trials reached the time limit" if ranking.limited else "there are too few trials"
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
-    if ranking.limited:
+    unknown = f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because"
+    doubt = "the true effects may be larger, and other values may be the best or the worst."
+    if ranking.limited and is_from_stalls(ranking.by):
+        notes.append(f"{unknown} the running cluster gave no figures. So {doubt}")
+    elif ranking.limited:
         notes.append(
-            f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because trials "
-            "reached the time limit (stop.limit_ms). Their times are capped at that limit, so the "
-            "true effects may be larger, and other values may be the best or the worst."
+            f"{unknown} trials reached the time limit (stop.limit_ms). Their times are capped at "
+            f"that limit, so {doubt}"
         )
     if ranking.single:
         notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")

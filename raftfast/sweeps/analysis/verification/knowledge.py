@@ -318,6 +318,8 @@ class Knowledge:
         self.failed_columns[column] += 1
         self.is_open[cell] = False
         self._severities[cell] = evidence.rate.value + evidence.leaderless
+        for limit in self.stall_limits:  # No other condition may pass for the row's worst one.
+            limit.is_met[cell] = False
         self._update([row])
 
     def is_flawed(self, row: int) -> bool:

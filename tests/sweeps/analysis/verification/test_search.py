@@ -314,3 +314,25 @@ def test_a_single_configuration_without_a_lasting_leader_meets_no_constraint(lat
         text = " ".join(str(result.recommend()).split())
     assert text.startswith("The cluster does not qualify, because it cannot keep a leader")
     assert "the constraint" not in text
+
+
+@pytest.mark.parametrize("shard", [None, (1, 1)])
+def test_a_cluster_that_never_elects_a_leader_has_no_stall_metrics(shard):
+    options = {"stalls": (1, 100), "heartbeat": 15, "latency": 30, "trials": 20, "shard": shard}
+    with raftfast.sweep("paper", vary={"election.low": [20, 600]}, jobs=1, **options) as result:
+        for name in "failover_ms", "needless_per_month":
+            assert np.isnan(result[name]).tolist() == [True, False]
+        assert result.ranked("p99", where="needless_per_month<=1") == [1]
+
+
+def test_a_cluster_that_keeps_no_leader_is_the_worst_in_every_query(tmp_path):
+    vary = {"election.low": [150, 600], "loss": [0.01, 0.1]}
+    with raftfast.sweep("paper", tmp_path / "s.db", vary=vary, trials=200, jobs=1) as result:
+        for name in "needless_per_month", "failover_ms":
+            assert result.top(name, 1, worst=True)[0]["point"] == 1
+            assert result.ranked(name)[-1] == 1
+        _, rejected = result.recommend(where="needless_per_month<=100000").rows()
+        assert (rejected["qualifies"], rejected["needless_per_month"]) == (False, None)
+    words = ["top", "s.db", "--importance", "--by", "needless_per_month"]
+    text = " ".join(run_command(*words, cwd=tmp_path).stdout.split())
+    assert "because the running cluster gave no figures" in text and "time limit" not in text

@@ -30,8 +30,8 @@ from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from raftfast.sweeps.storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .decision.configurations import ENVIRONMENT, condition_keys, has_mixed_sample
-from .needless_limit import default_constraints
-from .readings import NoSettingsError, Question
+from .needless_limit import NEEDLESS, default_constraints
+from .readings import NoSettingsError, Question, default_metric
 from .regions import Region, best_bins, safest
 from .selection import default_sort_column, inapplicable_mask, numeric_column, swept_key
 lazy from .group_rankings import recommend_in_group, worst_points
@@ -269,8 +269,12 @@ class Query:
         self.question = None
         if self.seeks_best_per_group:
             self.question = _group_question(result, by, where, largest, self.per)
-        by = self.question.by if self.question else by
-        self.by = result.sort_column(by or default_sort_column(result))
+        with Origin("frontier").blamed():
+            self.frontier = None if frontier is None else result.sort_column(frontier)
+        # A frontier of needless elections measures all running clusters, so they judge it, too.
+        is_running = self.question is not None or self.frontier == NEEDLESS
+        default = default_metric(result) if is_running else default_sort_column(result)
+        self.by = result.sort_column(by or default)
         self.count = count or _default_count(self.per, frontier)
         self.more = more
         self.worst = worst
@@ -278,7 +282,8 @@ class Query:
         if worst:
             reject_arguments("applies only to the best points", frontier=frontier)
             self.largest = not self.largest
-        self.frontier = None if frontier is None else _second_column(result, frontier, self.by)
+        if self.frontier == self.by:
+            raise Origin("frontier").wrong(frontier, "must differ from the column to sort by")
         self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
         self.conditions = _frontier_conditions(result, self) if self.frontier else []
 
@@ -450,6 +455,7 @@ def _extra_columns(result: SweepColumns, query: Query) -> list[str]:
     if names is None and result.table.added:
         # A recommendation judges by a failover time, but the trials' own time stays in the table.
         names = [*query.filtered_columns, *_EXTRA_COLUMNS_WITH_STALLS, default_sort_column(result)]
+        names.append(default_metric(result))
     elif names is None:
         has_fixed_duration = result.main_time == "unavailable_ms"
         defaults = _EXTRA_COLUMNS_FIXED_DURATION if has_fixed_duration else _EXTRA_COLUMNS
@@ -544,14 +550,6 @@ def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
         return 0
     needed = trials_for(min(upper_bounds))
     return needed if needed > result.spec.trials else 0
-
-
-def _second_column(result: SweepColumns, name: str, by: str) -> str:
-    with Origin("frontier").blamed():
-        column = result.sort_column(name)
-    if column == by:
-        raise Origin("frontier").wrong(name, "must differ from the column to sort by")
-    return column
 
 
 def _groups(

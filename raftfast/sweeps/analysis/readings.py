@@ -64,7 +64,7 @@ class Question:
         largest: bool | None,
     ) -> None:
         self.is_default = not (by or where or largest) and over is None
-        self.by = result.sort_column(by or _default_metric(result))
+        self.by = result.sort_column(by or default_metric(result))
         self.largest = Metric.of(self.by).is_better_if_larger if largest is None else largest
         _check_metric(self.by, largest=self.largest)
         self.conditions = _conditions(result, over)
@@ -260,7 +260,7 @@ def _time_floors_ms(spec: Spec, points: Ints, states: Ints, times_ms: Estimates)
     return floors_ms
 
 
-def _default_metric(result: SweepColumns) -> str:
+def default_metric(result: SweepColumns) -> str:
     stalls = result.stall_options
     if stalls is None:
         return default_sort_column(result)

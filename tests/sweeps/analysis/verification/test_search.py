@@ -1,6 +1,7 @@
 """The search finds the winner of measuring every point precisely, whatever the sweep's size."""
 
 import dataclasses
+import json
 import random
 
 import msgspec
@@ -180,6 +181,18 @@ def test_a_frontier_has_each_configuration_in_its_worst_condition():
             assert [row[name] for row in rows] == worst.tolist()
 
 
+def test_a_frontier_and_the_rows_of_top_have_the_metric_of_the_recommendation(tmp_path):
+    vary = {"election.low": [200, 250, 300], "strategy": ["rotating-followers", "slots"]}
+    options = {"stalls": (1, (50, 200)), "latency": 10, "trials": 1000, "jobs": 1}
+    with raftfast.sweep("paper", tmp_path / "s.db", vary=vary, **options) as result:
+        (winner,) = result.recommend().rows(1)
+        frontier = result.top(frontier="needless_per_month")
+        assert frontier == result.top("failover_tail_ms", frontier="needless_per_month")
+        assert winner["worst_point"] in [row["point"] for row in frontier]
+    first, *_ = json.loads(run_command("top", "s.db", "--format", "json", cwd=tmp_path).stdout)
+    assert first["failover_tail_ms"] == winner["failover_tail_ms"]
+
+
 def test_a_frontier_does_not_claim_one_condition_for_both_columns(tmp_path):
     sweep = "sweep ratis -L election_ms=150..300,300..600 -L latency=1,20 -n 200 -o s.db"
     run_command(*sweep.split(), "--stalls", "1/day", "--stall-ms", "20..300", cwd=tmp_path)
@@ -194,7 +207,7 @@ def test_missing_points_are_not_blamed_on_a_constraint_or_on_all_points(tmp_path
     text = " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
     assert "No configuration qualifies. The closest is" in text
     text = run_command("top", "s.db", "--frontier", "needless_per_month", cwd=tmp_path).stdout
-    assert "No configuration has a value of election_ms.p99 in every condition." in text
+    assert "No configuration has a value of failover_tail_ms in every condition." in text
 
 
 @pytest.mark.parametrize("timeouts", [[2000, 4000, 6000, 8000], [2000, 8000]])

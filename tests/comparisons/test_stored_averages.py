@@ -91,3 +91,19 @@ def test_separated_samples_keep_their_verdict_if_few_groups_are_compared():
     rows = [row for pair in quick.pairs for row in pair.rows if row.metric == "election_ms.p99"]
     assert {row.verdict for row in rows} == {"higher"}
     assert all(row.p_corrected == row.p for row in rows)
+
+
+STALLS = {"stalls": (1, (50, 400)), "trials": 50, "jobs": 1}
+
+
+@pytest.mark.parametrize("latencies", [[1], [1, 10]])
+@pytest.mark.parametrize(
+    "keys", [STALLS, {"strategy": "slots", "trials": 50}, {"loss": 0.01, "trials": 50}]
+)
+def test_a_comparison_with_running_clusters_has_a_plot_and_a_page(tmp_path, keys, latencies):
+    vary = {"election.low": [150, 600], "latency": latencies}
+    raftfast.sweep("paper", tmp_path / "s.db", vary=vary, **keys).close()
+    words = ["--by", "election.low", "--plot", "p.svg", "--report", "r.html"]
+    assert run_command("compare", "s.db", *words, cwd=tmp_path).returncode == 0
+    for name in "p.svg", "r.html":
+        assert "s.db" in (tmp_path / name).read_text("utf-8")

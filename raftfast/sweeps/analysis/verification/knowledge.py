@@ -320,6 +320,8 @@ class Knowledge:
         self._severities[cell] = evidence.rate.value + evidence.leaderless
         for limit in self.stall_limits:  # No other condition may pass for the row's worst one.
             limit.is_met[cell] = False
+            for numbers in limit.estimates:
+                numbers[cell] = np.nan
         self._update([row])
 
     def is_flawed(self, row: int) -> bool:
@@ -396,7 +398,7 @@ class Knowledge:
     def _pass_on(self, cell: Cell, stage: Stage, highest_rate: float) -> None:
         """Reject the riskier rows. With the highest rate, they rank behind the measured row."""
         row, column = cell
-        heirs = self.setup.dominance.riskier(row)
+        heirs = self.setup.dominance.riskier(row) & self.is_usable[:, column]
         if stage == Stage.CONFIRMED:
             heirs[[other for other, at in self.confirmed if at == column]] = False
             heirs &= self._severities[:, column] == 0

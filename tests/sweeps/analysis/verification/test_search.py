@@ -349,3 +349,12 @@ def test_a_cluster_that_keeps_no_leader_is_the_worst_in_every_query(tmp_path):
     words = ["top", "s.db", "--importance", "--by", "needless_per_month"]
     text = " ".join(run_command(*words, cwd=tmp_path).stdout.split())
     assert "because the running cluster gave no figures" in text and "time limit" not in text
+
+
+def test_a_point_without_a_leader_inherits_no_rate_from_a_safer_one():
+    vary = {"election.low": [20, 150, 300, 600], "latency": [1, 100]}
+    options = {"stalls": (1, (50, 400)), "heartbeat": 10, "trials": 300, "jobs": 1}
+    with raftfast.sweep("paper", vary=vary, **options) as result:
+        (row,) = (row for row in result.recommend().rows() if row["reason"] == "censored")
+    # Each of the 30 stalls in a month deposes the leader at a latency of 1 ms.
+    assert row["needless_per_month"] == pytest.approx(30, rel=0.1)

@@ -71,7 +71,10 @@ class NextValues:
 
     @property
     def _is_worth_another_sweep(self) -> bool:
-        return self.recommendation.has_choice and not self.recommendation.is_only_for_simulations
+        recommendation = self.recommendation
+        if recommendation.is_unfinished and recommendation.winner is None:
+            return False  # The missing points may qualify.
+        return recommendation.has_choice and not recommendation.is_only_for_simulations
 
     @cached_property
     def refinement(self) -> Refinement | None:

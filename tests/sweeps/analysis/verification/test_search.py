@@ -358,3 +358,11 @@ def test_a_point_without_a_leader_inherits_no_rate_from_a_safer_one():
         (row,) = (row for row in result.recommend().rows() if row["reason"] == "censored")
     # Each of the 30 stalls in a month deposes the leader at a latency of 1 ms.
     assert row["needless_per_month"] == pytest.approx(30, rel=0.1)
+
+
+def test_an_unfinished_sweep_without_a_winner_suggests_no_other_values():
+    vary = {"election-timeout": [1000, 2000, 3000], "latency": [1, 20, 40]}
+    options = {"stalls": (1, {"lognormal": [400, 0.8]}), "trials": 200, "shard": (1, 2), "jobs": 1}
+    with raftfast.sweep("etcd", vary=vary, **options) as result:
+        found = result.recommend()
+        assert found.setting is None and "Try" not in str(found)

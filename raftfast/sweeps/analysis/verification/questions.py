@@ -127,7 +127,9 @@ def report_needs(
 
     if not is_explained:
         best = decision.order[: decision.qualifies.sum()][:listed].tolist()
-        return [need for row in best for need in _shown_needs(known, row, is_precise=False)]
+        # Without rough points, the sweep has no column that could mark rough figures.
+        is_precise = not recommendation.result.table.flagged
+        return [need for row in best for need in _shown_needs(known, row, is_precise)]
     rejected = explained_rejection(recommendation)
     explained = rejected.row if rejected else first
     on_terminal, on_page = _shown(known, recommendation, rejected.row if rejected else None, listed)

@@ -62,7 +62,7 @@ def test_loss_adds_the_rate_of_a_seeded_sample_of_the_groups(monkeypatch):
         first, second = (raftfast.compare(result, by="loss") for _ in range(2))
     assert first.prices == second.prices
     text = " ".join(str(first).split())
-    assert "needless elections" in text and "a sample of 2 of the 5 groups" in text
+    assert "needless elections" in text and "averages over 2 of the 5 groups" in text
 
 
 @pytest.mark.parametrize("only_averages", [False, True])
@@ -107,3 +107,39 @@ def test_a_comparison_with_running_clusters_has_a_plot_and_a_page(tmp_path, keys
     assert run_command("compare", "s.db", *words, cwd=tmp_path).returncode == 0
     for name in "p.svg", "r.html":
         assert "s.db" in (tmp_path / name).read_text("utf-8")
+
+
+def test_a_value_without_a_leader_in_one_group_is_not_the_faster_one():
+    vary = {"election.low": [20, 10_000], "latency": [1, 100]}
+    with raftfast.sweep("paper", vary=vary, heartbeat=5, **STALLS) as result:
+        compared = raftfast.compare(result, by="election.low")
+    assert [price.beaten_by for price in compared.prices] == ["10000", None]
+    assert (
+        "With election_ms.low=20, a running cluster never replaces a crashed leader at "
+        "latency_ms = 100. Only election_ms.low=10000 keeps its leader."
+    ) in " ".join(str(compared).split())
+
+
+def test_groups_in_which_no_value_keeps_a_leader_do_not_enter_the_rates():
+    rates = []
+    for nodes in [3, 5], [3, 5, 2]:
+        vary = {"nodes": nodes, "election.low": [150, 600]}
+        with raftfast.sweep("paper", vary=vary, **STALLS) as result:
+            short, _ = raftfast.compare(result, by="election.low").prices
+        assert short.expectation.leaderless == 0
+        rates.append(short.expectation.needless_per_month)
+    assert rates[1] == pytest.approx(rates[0], rel=0.1)
+
+
+def test_a_file_without_its_code_gets_a_remedy_that_works(tmp_path):
+    (tmp_path / "mine.py").write_text(
+        "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n", "utf-8"
+    )
+    sweep = "sweep paper --strategy mine.py:Mine -L election.low=150,600 -L latency=1,10 -n 20 -j1"
+    stalls = ["--stalls", "0.1/day", "--stall-ms", "50..400"]
+    run_command(*sweep.split(), *stalls, "-o", "s.db", cwd=tmp_path)
+    text = run_command("compare", "s.db", "--by", "election.low", cwd=tmp_path).stdout
+    text = " ".join(text.split())
+    assert "`raftfast top` has the figures" in text
+    assert "--strategy" not in text and "figures of running clusters" not in text
+    assert "slowest 10 %" in " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())

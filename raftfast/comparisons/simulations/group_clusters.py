@@ -2,7 +2,7 @@
 
 import math
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import fields, replace
 from statistics import fmean
 from typing import Any
@@ -15,15 +15,21 @@ from raftfast.comparisons.result import Compared
 from raftfast.comparisons.running_clusters import with_prices, with_running_clusters
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
+from raftfast.runs.long_run.evidence import LEADERLESS_MAX
 from raftfast.runs.long_run.expectation import Expectation, interval_fields
 from raftfast.runs.long_run.own_faults import Faults, choose_faults
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
 from raftfast.sweeps.stalling_clusters import stored_crashes, stored_stalls
+from raftfast.sweeps.storage.stall_columns import lacks_code
 lazy from raftfast.sweeps.results import SweepResult
 
 _POINTS_MAX = 96
 """More points are sampled, because each running cluster takes a fraction of a second."""
+_NO_CODE = (
+    "a results file never loads the code of a strategy, so its running cluster was not measured; "
+    "`raftfast top` has the figures that the sweep has stored"
+)
 
 Points = Mapping[str, int]
 """The points of one group, by their value of the compared key."""
@@ -48,8 +54,23 @@ def with_group_clusters(
     if faults is None:
         return compared
     if len(groups) == 1:
-        return with_running_clusters(compared, by_group[0], faults, jobs, progress)
+        compared = with_running_clusters(compared, by_group[0], faults, jobs, progress)
+    else:
+        compared = _with_averages(compared, groups, by_group, faults, jobs)
+    # The usual remedy is --strategy, which a comparison of stored points does not take.
+    without_code = {
+        value: _NO_CODE for value, point in groups[0].items() if lacks_code(spec, point)
+    }
+    return replace(compared, _not_measured={**compared._not_measured, **without_code})
 
+
+def _with_averages(
+    compared: Compared,
+    groups: Sequence[Points],
+    by_group: Sequence[Mapping[str, Scenario]],
+    faults: Faults,
+    jobs: int,
+) -> Compared:
     # Each group gets other random numbers, so that the errors of an average shrink.
     sides = {
         f"{number} {value}": scenario.replace(seed=(scenario.seed + number) % 2**64)
@@ -58,17 +79,34 @@ def with_group_clusters(
     }
     size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH)
     measured = dict(measure_clusters(sides, faults, size, jobs))
-    numbers = range(len(groups))
-    # A group counts only if all its values have figures, unless no group has them all.
-    complete = [
-        n for n in numbers if all(measured[f"{n} {value}"].expectation for value in groups[n])
+    clusters = [
+        {value: measured[f"{number} {value}"] for value in group}
+        for number, group in enumerate(groups)
     ]
-    averaged = {
-        value: _averaged([measured[f"{number} {value}"] for number in complete or [0]])
-        for value in groups[0]
-    }
+    usable = [number for number, group in enumerate(clusters) if _is_comparable(group.values())]
+    usable = usable or [0]
+    averaged = {}
+    stuck = {}
+    for value in groups[0]:
+        averaged[value] = _averaged([clusters[number][value] for number in usable])
+        # A stuck cluster has a capped time and no elections, which would improve an average.
+        stuck_in = [number for number in usable if _is_stuck(clusters[number][value])]
+        if 0 < len(stuck_in) < len(usable):
+            averaged[value] = clusters[stuck_in[0]][value]
+            stuck[value] = groups[stuck_in[0]][value]
     compared = with_prices(compared, by_group[0], faults, averaged)
-    return replace(compared, _priced_groups=len(complete) or 1, _priced_scenarios={})
+    return replace(compared, _priced_groups=len(usable), _priced_scenarios={}, _stuck_points=stuck)
+
+
+def _is_stuck(cluster: RunningCluster) -> bool:
+    return cluster.expectation is not None and cluster.expectation.leaderless == 1
+
+
+def _is_comparable(clusters: Collection[RunningCluster]) -> bool:
+    """Return whether all values of a group have figures, and some value keeps its leader."""
+    figures = [cluster.expectation for cluster in clusters if cluster.expectation]
+    has_leader = any(expectation.leaderless <= LEADERLESS_MAX for expectation in figures)
+    return has_leader and len(figures) == len(clusters)
 
 
 def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None:

@@ -178,6 +178,8 @@ def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():
         rows = result.top(per="latency", count=2)
         stored_ms = result["failover_tail_ms"][[row["point"] for row in rows]]
     assert [row["failover_tail_ms"] for row in rows] == stored_ms.tolist() and len(rows) == 4
+
+
 def test_a_frontier_has_each_configuration_in_its_worst_condition():
     vary = {"election.low": [300, 400, 500], "persist_ms": [1, 50]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, (100, 600)), trials=200, jobs=1) as result:

@@ -210,3 +210,11 @@ def test_the_finer_sweep_keeps_the_current_setting():
         "etcd -p election-timeout=3000 -L election-timeout=1000,1400,3000 --refine --stalls 0/day"
     )
     assert "Use election-timeout = 1200" in text and "than with your current 3000" in text
+
+
+@pytest.mark.slow
+def test_a_current_setting_that_is_listed_singly_is_not_repeated():
+    tables = {"base": {"preset": "etcd", "election-timeout": 3000}}
+    tables |= {"sweep": {"election-timeout": [1000, 1400]}, "point": [{"election-timeout": 3000}]}
+    values = tried(tables, None, stalls=(0, 0))
+    assert (1200,) in values and values.count((3000,)) == 1

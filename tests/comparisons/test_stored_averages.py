@@ -143,3 +143,11 @@ def test_a_file_without_its_code_gets_a_remedy_that_works(tmp_path):
     assert "`raftfast top` has the figures" in text
     assert "--strategy" not in text and "figures of running clusters" not in text
     assert "slowest 10 %" in " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
+
+
+def test_averages_over_different_groups_show_every_loss():
+    vary = {"election-timeout": [2000, 1000, 500], "heartbeat-interval": [100, 200]}
+    with raftfast.sweep("etcd", vary=vary, latency=300, trials=200, jobs=1) as result:
+        text = str(raftfast.compare(result, by="election-timeout"))
+    assert "averages over up to 2 groups" in " ".join(text.split())
+    assert "split_first_term" in text and "messages" in text

@@ -151,7 +151,7 @@ def test_averages_over_different_groups_stand_beside_their_own_reference(
                 [row["election_ms.mean"] for row in result.rows((), where)]
             )
     text = run_command("compare", "s.db", "--by", "heartbeat-interval", cwd=tmp_path).stdout
-    (row,) = (line.split() for line in text.splitlines() if line.startswith("400 "))
+    row = next(line.split() for line in text.splitlines() if line.startswith("400 "))
     assert list(map(float, row[1:3])) == pytest.approx(list(means_ms.values()), rel=1e-3)
     assert "*" not in text and "only in the groups that have both" in " ".join(text.split())
 

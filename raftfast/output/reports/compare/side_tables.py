@@ -45,6 +45,14 @@ class SideTables:
         table = self._table(compared, others)
         return [table, *self._legend([table], compared)]
 
+    def omitted_losses(self) -> list[list[Item]]:
+        """Return a table for each metric that the `overview` omits, if a side is worse in it."""
+        if self._share_reference:
+            return []
+        others = self._distinct_metrics()[self._compared_count :]
+        worse = [name for name in others if any(_is_worse(pair, name) for pair in self._pairs)]
+        return [[self._table([name], [])] for name in worse]
+
     def differences(self) -> list[list[Item]]:
         """Return as many tables as are needed for the verdicts on all metrics."""
         distinct = self._distinct_metrics()

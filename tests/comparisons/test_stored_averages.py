@@ -1,6 +1,7 @@
 """`compare --by` on many pairs: averages from the stored columns, and sampled running clusters."""
 
 import pytest
+from matplotlib.text import Text
 
 import raftfast
 from raftfast.comparisons.simulations import group_clusters
@@ -110,13 +111,17 @@ def test_a_comparison_with_running_clusters_has_a_plot_and_a_page(tmp_path, keys
 
 
 def test_a_value_without_a_leader_in_one_group_is_not_the_faster_one():
-    vary = {"election.low": [20, 10_000], "latency": [1, 100]}
+    vary = {"election.low": [20, 20_000], "latency": [1, 100]}
     with raftfast.sweep("paper", vary=vary, heartbeat=5, **STALLS) as result:
         compared = raftfast.compare(result, by="election.low")
-    assert [price.beaten_by for price in compared.prices] == ["10000", None]
+    assert [price.beaten_by for price in compared.prices] == ["20000", None]
+    rows = [line.split()[:2] for line in str(compared).splitlines() if line.startswith("20")]
+    assert [row[0] for row in rows] == ["20000", "20"] and rows[1][1] == "never"
+    texts = [text.get_text() for text in ComparisonReport(compared, "").figure().findobj(Text)]
+    assert "not drawn: election_ms.low=20" in " ".join(" ".join(texts).split())
     assert (
         "With election_ms.low=20, a running cluster never replaces a crashed leader at "
-        "latency_ms = 100. Only election_ms.low=10000 keeps its leader."
+        "latency_ms = 100. Only election_ms.low=20000 keeps its leader."
     ) in " ".join(str(compared).split())
 
 
@@ -143,6 +148,16 @@ def test_a_file_without_its_code_gets_a_remedy_that_works(tmp_path):
     assert "`raftfast top` has the figures" in text
     assert "--strategy" not in text and "figures of running clusters" not in text
     assert "slowest 10 %" in " ".join(run_command("top", "s.db", cwd=tmp_path).stdout.split())
+
+
+def test_a_value_without_a_leader_outside_the_averaged_groups_beats_no_other():
+    tables = {"base": {"preset": "paper", "heartbeat": 5}}
+    tables["sweep"] = {"election.low": [1000, 20, 5000], "latency": [1, 100]}
+    tables["exclude"] = [{"election.low": 5000, "latency": 100}]
+    with raftfast.sweep(tables, **STALLS) as result:
+        compared = raftfast.compare(result, by="election.low")
+    assert [price.beaten_by for price in compared.prices] == [None, "1000", "1000"]
+    assert "never replaces a crashed leader at latency_ms = 100" in " ".join(str(compared).split())
 
 
 def test_averages_over_different_groups_show_every_loss():

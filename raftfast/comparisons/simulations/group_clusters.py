@@ -44,19 +44,34 @@ def with_group_clusters(
     result: SweepResult,
     compared: Compared,
     groups: Sequence[Points],
+    suspects: Points,
     jobs: int,
     progress: Progress | None,
 ) -> Compared:
-    """Measure the points of these groups, with the sweep's stalls or else with their own."""
+    """Measure the points of these groups, with the sweep's stalls or else with their own.
+
+    The `suspects` are points of any group that may never replace a leader, which a sample can miss.
+    """
     spec = result.spec.with_code(result._codes)
     by_group = [{value: spec.scenario(point) for value, point in one.items()} for one in groups]
     faults = _faults(result, [scenario for one in by_group for scenario in one.values()])
     if faults is None:
         return compared
-    if len(groups) == 1:
+    if len(groups) == 1 and suspects.items() <= groups[0].items():
         compared = with_running_clusters(compared, by_group[0], faults, jobs, progress)
     else:
-        compared = _with_averages(compared, groups, by_group, faults, jobs)
+        averaged, count = _averages(by_group, faults, jobs)
+        # A stuck cluster has a capped time and no elections, which would improve an average.
+        scenarios = {value: spec.scenario(point) for value, point in suspects.items()}
+        stuck = {}
+        for value, cluster in measure_clusters(scenarios, faults, precisions.ROUGH, jobs):
+            if value in averaged and _is_stuck(cluster) and not _is_stuck(averaged[value]):
+                averaged[value] = cluster
+                stuck[value] = suspects[value]
+        compared = with_prices(compared, by_group[0], faults, averaged)
+        compared = replace(
+            compared, _priced_groups=count, _priced_scenarios={}, _stuck_points=stuck
+        )
     # The usual remedy is --strategy, which a comparison of stored points does not take.
     without_code = {
         value: _NO_CODE for value, point in groups[0].items() if lacks_code(spec, point)
@@ -64,38 +79,25 @@ def with_group_clusters(
     return replace(compared, _not_measured={**compared._not_measured, **without_code})
 
 
-def _with_averages(
-    compared: Compared,
-    groups: Sequence[Points],
-    by_group: Sequence[Mapping[str, Scenario]],
-    faults: Faults,
-    jobs: int,
-) -> Compared:
+def _averages(
+    by_group: Sequence[Mapping[str, Scenario]], faults: Faults, jobs: int
+) -> tuple[dict[str, RunningCluster], int]:
+    """Return each value's average cluster, and the number of groups in the averages."""
     # Each group gets other random numbers, so that the errors of an average shrink.
     sides = {
         f"{number} {value}": scenario.replace(seed=(scenario.seed + number) % 2**64)
         for number, scenarios in enumerate(by_group)
         for value, scenario in scenarios.items()
     }
-    size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH)
+    size = max(precisions.DEFAULT.size // len(by_group), precisions.ROUGH)
     measured = dict(measure_clusters(sides, faults, size, jobs))
     clusters = [
         {value: measured[f"{number} {value}"] for value in group}
-        for number, group in enumerate(groups)
+        for number, group in enumerate(by_group)
     ]
-    usable = [number for number, group in enumerate(clusters) if _is_comparable(group.values())]
-    usable = usable or [0]
-    averaged = {}
-    stuck = {}
-    for value in groups[0]:
-        averaged[value] = _averaged([clusters[number][value] for number in usable])
-        # A stuck cluster has a capped time and no elections, which would improve an average.
-        stuck_in = [number for number in usable if _is_stuck(clusters[number][value])]
-        if 0 < len(stuck_in) < len(usable):
-            averaged[value] = clusters[stuck_in[0]][value]
-            stuck[value] = groups[stuck_in[0]][value]
-    compared = with_prices(compared, by_group[0], faults, averaged)
-    return replace(compared, _priced_groups=len(usable), _priced_scenarios={}, _stuck_points=stuck)
+    usable = [group for group in clusters if _is_comparable(group.values())] or clusters[:1]
+    averaged = {value: _averaged([group[value] for group in usable]) for value in by_group[0]}
+    return averaged, len(usable)
 
 
 def _is_stuck(cluster: RunningCluster) -> bool:

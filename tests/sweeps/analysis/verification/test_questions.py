@@ -125,6 +125,21 @@ def test_a_listed_row_with_an_open_rate_is_measured_although_it_has_inherited_a_
     assert (needless.estimates.value[:137] == 1.02).all()
 
 
+@pytest.mark.parametrize(
+    ("first_rate", "true_rate", "winner"), [(4, 0.1, 0), (4, 4, 1), (19, 0.1, 0), (21, 0.1, 1)]
+)
+def test_a_small_sample_rejects_a_configuration_only_far_above_the_limit(
+    first_rate, true_rate, winner
+):
+    class Noisy(ScriptedRuns):
+        def _result(self, task):
+            is_first_sample = task.arguments == (Stage.STABLE,)
+            self.checks[0] = rated(first_rate) if is_first_sample else clearly_rated(true_rate)
+            return super()._result(task)
+
+    assert recommended(GRID, runs=Noisy(GRID)).winner == winner
+
+
 def test_a_failure_says_nothing_about_another_family():
     spec = spec_of({"pre_vote": ["off", "on"], TIMEOUT: [1000, 2000, 3000]})
     runs = ScriptedRuns(spec, dict.fromkeys(range(3), clearly_rated(9)))

@@ -42,6 +42,28 @@ def test_the_stored_columns_give_the_averages_of_the_single_pairs(by, limit_ms):
     assert all(count in text for text in first_paragraphs)
 
 
+MANY_VALUES = {
+    "election.low": range(150, 750, 10),  # This has opposite verdicts and hidden losses.
+    "latency": range(1, 41),  # Only its smallest step hides a loss.
+    "limit_ms": range(60_000, 60_040),  # All values give identical trials.
+}
+
+
+@pytest.mark.parametrize("by", MANY_VALUES)
+def test_a_few_of_many_values_give_the_sentences_of_all_pairs(by):
+    vary = {"election.low": [150, 900], "latency": [1, 40], "election.ratio": [1.1, 1.5, 2.5]}
+    vary |= {"heartbeat": [15, 85], by: list(MANY_VALUES[by])}
+    with raftfast.sweep("paper", vary=vary, trials=1000, jobs=1) as result:
+        exact = compare_points(result, by, only_shown=True)
+        quick = compare_points(result, by, only_shown=True, only_averages=True)
+    assert len(quick.pairs) < 0.35 * len(exact.pairs)
+    expected, actual = (ComparisonReport(one).summary for one in (exact, quick))
+    assert actual.largest_effect(actual.averages) == expected.largest_effect(expected.averages)
+    assert actual.identical == expected.identical
+    assert len(actual.hidden_losses()) == len(expected.hidden_losses())
+    assert expected.identical or expected.hidden_losses()
+
+
 def test_the_running_cluster_leads_whatever_else_varies(tmp_path):
     sweep = "sweep etcd -L election-timeout=500,2000 -L latency=1,5,20 -n 200 -o s.db"
     run_command(*sweep.split(), "--stalls", "1/day", "--stall-ms", "100..1500", cwd=tmp_path)

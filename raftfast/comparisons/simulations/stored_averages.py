@@ -14,7 +14,12 @@ from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.statistics.differences import UNKNOWN, Difference, quotient
 from raftfast.sweeps.analysis.decision.cells import Cells
 from raftfast.sweeps.analysis.decision.configurations import ABSENT, arrange_grid
+from raftfast.sweeps.analysis.decision.problems import sampled_points
 lazy from raftfast.sweeps.results import SweepResult
+
+_CLEAR = 1.0
+"""An average of this many widths of its interval keeps its verdict when p-values are corrected."""
+_CONTESTED_MAX = 8  # for each metric and each direction
 
 
 class _Differences(NamedTuple):
@@ -24,6 +29,17 @@ class _Differences(NamedTuple):
     reference: Floats
     low: Floats
     high: Floats
+
+    @property
+    def clarities(self) -> Floats:
+        """Each difference as a multiple of its interval's width, or 0 if that is unknown."""
+        with np.errstate(divide="ignore", invalid="ignore"):
+            return np.nan_to_num((self.value - self.reference) / (self.high - self.low))
+
+    @property
+    def ratios(self) -> Floats:
+        with np.errstate(divide="ignore", invalid="ignore"):
+            return np.nan_to_num(self.value / self.reference)
 
 
 class GroupGrid:
@@ -38,23 +54,39 @@ class GroupGrid:
         censored, violations = self._cells.columns(["censored", "violations"])
         return np.asarray(~((censored > 0) | (violations > 0)).any(axis=1))
 
-    def extreme_rows(self, metrics: Iterable[str], reference: int, rows: Ints) -> set[int]:
+    def contested_columns(self, metrics: Iterable[str], reference: int, rows: Ints) -> set[int]:
+        """Return the values whose groups may have a verdict that their average lacks.
+
+        Of many such values, return a few, from the most likely to the least likely one.
+        """
+        contested: set[int] = set()
+        for metric in metrics:
+            differences = self._differences(metric, reference, rows)
+            is_known = ~np.isnan(differences.value)
+            totals = _Differences(*(array.sum(axis=0, where=is_known) for array in differences))
+            for sign in 1, -1:
+                is_shown = sign * totals.clarities >= _CLEAR
+                order = (sign * differences.clarities).max(axis=0).argsort(kind="stable")
+                contested.update(sampled_points(order[~is_shown[order]], _CONTESTED_MAX))
+        return contested
+
+    def extreme_rows(
+        self, metrics: Iterable[str], reference: int, rows: Ints, columns: Sequence[int]
+    ) -> set[int]:
         """Return the rows with the clearest and the largest differences in either direction."""
         extremes: set[int] = set()
         for metric in metrics:
-            value, old, low, high = self._differences(metric, reference, rows)
-            with np.errstate(divide="ignore", invalid="ignore"):
-                sizes = (value - old) / (high - low), value / old
-            for size in map(np.nan_to_num, sizes):
+            differences = self._differences(metric, reference, rows)
+            for size in differences.clarities[:, columns], differences.ratios[:, columns]:
                 extremes.update(
                     rows[[size.max(axis=1).argmax(), size.min(axis=1).argmin()]].tolist()
                 )
         return extremes
 
-    def unequal_rows(self, reference: int) -> set[int]:
-        """Return, for each value, a row in which its trials differ from the reference's, if any."""
+    def are_identical(self, reference: int) -> Bools:
+        """Return whether each point has the same trials as the reference of its group."""
         digests = self._cells.of(self._result["digest"], missing=-1)
-        return set((digests != digests[:, [reference]]).argmax(axis=0).tolist())
+        return np.asarray(digests == digests[:, [reference]])
 
     def averages(self, metric: str, reference: int, rows: Ints) -> list[Difference | None]:
         """Return each value's mean difference over these rows, or None if a value is unknown."""

@@ -69,9 +69,7 @@ class SimilarRows:
         """Return a number for each row, which is equal for rows that differ only in these keys."""
         recommendation = self._recommendation
         others = [key for key in recommendation.choices if key not in keys]
-        numbers = combination_numbers(recommendation.spec, others)
-        groups: Ints = numbers[recommendation.points.max(axis=1)]
-        return groups
+        return combination_numbers(recommendation.spec, others, recommendation.points.max(axis=1))
 
 
 def listed_rows(

@@ -29,7 +29,7 @@ def current_row(
             return None
         rows = np.arange(len(examples))
         for key in choices:
-            numbers = combination_numbers(spec, [key])[examples[rows]]
+            numbers = combination_numbers(spec, [key], examples[rows])
             distinct, firsts = np.unique(numbers, return_index=True)
             first_points = examples[rows[firsts]].tolist()
             is_equal = [_has_value(spec, point, key, current.value(key)) for point in first_points]

@@ -70,7 +70,7 @@ class Dominance:
         return np.ascontiguousarray(np.transpose(numbers))
 
     def _numbers(self, keys: set[str]) -> Ints:
-        return combination_numbers(self._spec, keys)[self._examples]
+        return combination_numbers(self._spec, keys, self._examples)
 
     def _is_timing(self, key: str) -> bool:
         if not is_setting(whole_key(key)):

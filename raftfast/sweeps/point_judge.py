@@ -199,7 +199,7 @@ def stall_outcome(evidence: Evidence, stage: Stage) -> StallRecord | str:
     """Return a measurement as a results file's columns keep it, or the reason why it has failed."""
     if evidence.flaw:
         return evidence.flaw.text
-    if evidence.figures.leaderless == 1:  # Its times are only the limit, and its rate of 0 is void.
+    if evidence.figures._is_stuck:  # Its rate of 0 must not pass for a result.
         return "a running cluster never replaces a crashed leader"
     return StallRecord(stall_values(evidence), is_rough=stage == Stage.ROUGH)
 

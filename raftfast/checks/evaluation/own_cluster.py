@@ -82,7 +82,7 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     unseen = run.interval[1] if (run := quiet_search(evidence)) else 0.0
     figures = {NEEDLESS: (rate.value, rate.low, rate.high + unseen)}
     expectation = evidence.expectation
-    if expectation and expectation.leaderless < 1:
+    if expectation and not expectation._is_stuck:
         for name in FAILOVERS:
             figures[name] = (getattr(expectation, name), *expectation.interval(name))
     return figures

@@ -101,7 +101,7 @@ def _averages(
 
 
 def _is_stuck(cluster: RunningCluster) -> bool:
-    return cluster.expectation is not None and cluster.expectation.leaderless == 1
+    return cluster.expectation is not None and cluster.expectation._is_stuck
 
 
 def _is_comparable(clusters: Collection[RunningCluster]) -> bool:

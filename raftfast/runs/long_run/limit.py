@@ -2,6 +2,8 @@
 
 NEEDLESS_MAX = 1.0
 """The maximum number of needless elections per month in a stable cluster."""
+FAR_ABOVE_FACTOR = 20
+"""Even a very small sample rules out a limit if it exceeds the limit by this factor."""
 RARE_RATE = 0.005
 """Below this many events a month, rates do not differ, and a report says "hardly any"."""
 LOST_LEASES_PER_MONTH = 1 / 12

@@ -15,7 +15,7 @@ import numpy as np
 
 from raftfast._util.type_aliases import Bools, Floats
 from raftfast.runs.long_run.evidence import Evidence
-from raftfast.runs.long_run.limit import lost_leases_max
+from raftfast.runs.long_run.limit import FAR_ABOVE_FACTOR, lost_leases_max
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time, needless_max
 from raftfast.sweeps.analysis.decision.limits import Estimates
 from raftfast.sweeps.analysis.decision.regret import (
@@ -39,7 +39,6 @@ from .trial_bounds import Cell, Rows, TrialBounds
 RATE = STALL_COLUMNS.index(NEEDLESS)
 _WIDENING = 2
 """A small sample rejects a configuration only if its interval still does so at twice its width."""
-_FAR_FACTOR = 20  # Beyond this multiple of the limit, the judge also trusts its first trials.
 _REFUTING_WIDTHS = 3  # Among thousands of intervals, some miss a bound by chance.
 _TOLERANCE = 0.005  # A time that is not precise must hope to be better by this fraction.
 _ROUGH_LEASES_FACTOR = 2  # A rough count of lost leases decides only beyond this factor.
@@ -348,7 +347,7 @@ class Knowledge:
         is_final = self.stage(cell) == Stage.PRECISE or cell in self.confirmed
         # Even a sweep without stall metrics limits the rate, which a small sample can overrate.
         rate, lowest_rate = values[RATE : RATE + 2]
-        is_near = lowest_rate < self.needless_max < rate < _FAR_FACTOR * self.needless_max
+        is_near = lowest_rate < self.needless_max < rate < FAR_ABOVE_FACTOR * self.needless_max
         self.is_open[cell] = is_near and not is_final
         for limit in self.stall_limits:
             value = _copy(values, limit.constraint.column, limit.estimates, cell)

@@ -63,14 +63,11 @@ def with_group_clusters(
         averaged, count = _averages(by_group, faults, jobs)
         # A stuck cluster has a capped time and no elections, which would improve an average.
         scenarios = {value: spec.scenario(point) for value, point in suspects.items()}
-        stuck = {}
-        for value, cluster in measure_clusters(scenarios, faults, precisions.ROUGH, jobs):
-            if value in averaged and _is_stuck(cluster) and not _is_stuck(averaged[value]):
-                averaged[value] = cluster
-                stuck[value] = suspects[value]
-        compared = with_prices(compared, by_group[0], faults, averaged)
+        stuck = _stuck_outside_averages(scenarios, averaged, faults, jobs)
+        stuck_points = {value: suspects[value] for value in stuck}
+        compared = with_prices(compared, by_group[0], faults, averaged | stuck)
         compared = replace(
-            compared, _priced_groups=count, _priced_scenarios={}, _stuck_points=stuck
+            compared, _priced_groups=count, _priced_scenarios={}, _stuck_points=stuck_points
         )
     # The usual remedy is --strategy, which a comparison of stored points does not take.
     without_code = {
@@ -98,6 +95,20 @@ def _averages(
     usable = [group for group in clusters if _is_comparable(group.values())] or clusters[:1]
     averaged = {value: _averaged([group[value] for group in usable]) for value in by_group[0]}
     return averaged, len(usable)
+
+
+def _stuck_outside_averages(
+    suspects: Mapping[str, Scenario],
+    averaged: Mapping[str, RunningCluster],
+    faults: Faults,
+    jobs: int,
+) -> dict[str, RunningCluster]:
+    """Return the suspects' clusters that are stuck, although their value's average is not."""
+    return {
+        value: cluster
+        for value, cluster in measure_clusters(suspects, faults, precisions.ROUGH, jobs)
+        if value in averaged and _is_stuck(cluster) and not _is_stuck(averaged[value])
+    }
 
 
 def _is_stuck(cluster: RunningCluster) -> bool:

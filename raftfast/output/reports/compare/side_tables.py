@@ -95,8 +95,9 @@ class SideTables:
             spare = self._spare_places(compared, places, interval_places)
         header, cells = zip(*columns, strict=True)
         rows = list(zip(*cells, strict=True))
-        # Without a shared reference, the first side has no single value.
-        sides = self._sides.order if self._share_reference else filter(None, self._sides.order)
+        sides = list(self._sides.order)
+        if not self._share_reference:
+            sides.remove(0)  # The reference, which is side 0, then has no single value.
         ordered = [rows[side] for side in sides]
         return Table(header, ordered, left, gap=1, spare=spare, keys=keys)
 

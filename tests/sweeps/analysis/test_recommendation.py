@@ -87,6 +87,10 @@ def is_within(times, others, slack):
     return all(time <= (1 + slack) * other_time for time, other_time in pairs)
 
 
+def winner_edges(recommendation):
+    return recommendation._edges_at(recommendation.winner)
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("without_safeguards")
 def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is(short_runs):
@@ -146,10 +150,11 @@ def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
 @pytest.mark.slow
 @pytest.mark.usefixtures("without_safeguards")
 def test_an_edge_is_an_end_of_the_whole_sweep(grid):
-    assert grid.recommend("mean").edges == {TIMEOUT: "smallest"}
-    assert grid.recommend("mean", where="election.low>100").edges == {}
-    assert grid.recommend("mean", where="mean>280").edges == {TIMEOUT: "largest"}
-    assert grid.recommend("mean", over=[]).edges == {TIMEOUT: "smallest"}  # Two values say little.
+    assert winner_edges(grid.recommend("mean")) == {TIMEOUT: "smallest"}
+    assert winner_edges(grid.recommend("mean", where="election.low>100")) == {}
+    assert winner_edges(grid.recommend("mean", where="mean>280")) == {TIMEOUT: "largest"}
+    # Two values say little.
+    assert winner_edges(grid.recommend("mean", over=[])) == {TIMEOUT: "smallest"}
 
 
 @pytest.mark.parametrize(
@@ -244,4 +249,6 @@ def test_each_row_has_the_values_of_its_worst_point(grid):
 @pytest.mark.usefixtures("without_safeguards")
 def test_one_of_two_values_is_an_edge_only_if_it_is_the_only_choice(axes, is_at_edge):
     with swept({"base": {LATENCY: 1}, "sweep": axes}) as result:
-        assert result.recommend("mean").edges == ({TIMEOUT: "smallest"} if is_at_edge else {})
+        assert winner_edges(result.recommend("mean")) == (
+            {TIMEOUT: "smallest"} if is_at_edge else {}
+        )

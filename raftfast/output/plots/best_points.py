@@ -12,9 +12,9 @@ from raftfast._util.type_aliases import Floats
 from raftfast._util.wording import number, shorten
 from raftfast.scenarios.keys.labels import key_label
 from raftfast.scenarios.keys.short_keys import short_name
-from raftfast.sweeps.analysis.best_points import BestPoints, Group, PointRow
 from raftfast.sweeps.analysis.bins import is_logarithmic
 from raftfast.sweeps.analysis.decision.configurations import is_condition
+from raftfast.sweeps.analysis.ranking import BestPoints, Group, PointRow
 from raftfast.sweeps.analysis.regions import Region
 from raftfast.sweeps.analysis.selection import inapplicable_mask
 from raftfast.sweeps.results import SweepResult

@@ -1,43 +1,36 @@
 """Finds the best points of a sweep: overall, for each environment, or on a Pareto frontier.
 
 A key is *sampled* if the sweep draws many values for it from a range. Such a key is grouped into
-bins, and a `Span` is the range of one bin. `bins.index` has each point's position in `bins.values`.
+bins. `bins.index` has each point's position in `bins.values`.
 
 `result[name]` is a column with an entry for each finished point. `result["point"]` holds the
 numbers of these points in ascending order.
 """
 
-from __future__ import annotations
-
 import math
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
-from raftfast._util.error_messages import Origin, reject_arguments
+from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import Ints
-from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
-from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.statistics.intervals import trials_for
 from raftfast.statistics.metric import Metric, full_metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
-from raftfast.sweeps.storage.point_table import DERIVED, NAME
-from .bins import Bins, Span, is_sampled
-from .decision.configurations import ENVIRONMENT, condition_keys, has_mixed_sample
-from .needless_limit import NEEDLESS, default_constraints
-from .readings import NoSettingsError, Question, default_metric
-from .regions import Region, best_bins, safest
-from .selection import default_sort_column, inapplicable_mask, numeric_column, swept_key
+from raftfast.sweeps.storage.point_table import NAME
+from .bins import Bins, is_sampled
+from .decision.configurations import ENVIRONMENT
+from .ranking import RECOMMENDED, BestPoints, Group, PointRow, lower_bound_key, whole_range_key
+from .ranking_query import ROWS_MAX, Query
+from .readings import default_metric
+from .regions import best_bins, safest
+from .selection import default_sort_column, inapplicable_mask, numeric_column
 lazy from .group_rankings import recommend_in_group, worst_points
-
-if TYPE_CHECKING:
-    from .recommendation import SweepRecommendation
 
 _EXTRA_COLUMNS = (
     "mean",
@@ -63,266 +56,12 @@ A table shows as many extra columns as fit beside the ranked column.
 _EXTRA_COLUMNS_WITH_STALLS = ("failover_ms", "needless_per_month")
 
 # These limits are conventions, which keep a table small enough to read or to print.
-_DEFAULT_COUNT = 10
 _REGIONS_MAX = 3
-_ROWS_MAX = 10_000
 _BINS_MAX = 9
 _BINS_MAX_OF_SEVERAL_KEYS = 5
 
 _RATE_BOUND_MIN = 1e-15
 """`trials_for` computes 1 - bound, which rounding spoils for a smaller bound."""
-
-RECOMMENDED = "recommended"
-
-PointRow = Mapping[str, Any]
-
-
-def lower_bound_key(column: str) -> str:
-    """Return the key under which a `BestPoints` row stores the lower bound of an unknown value."""
-    return f"{column}.at_least"
-
-
-@dataclass
-class Group:
-    """The points that have the same values for the keys in `BestPoints.per`.
-
-    Attributes:
-        values: The shared value of each key, or its bin if the key is sampled.
-        points: The points that meet the filters, best first.
-        rows: The result rows of the points that were chosen for display.
-        alternatives: The number of other points whose interval overlaps the best point's interval.
-        region: The best ranges of the keys in `BestPoints.regions`.
-        recommendation: The group's own recommendation, if it has one.
-        second_points: On a frontier of configurations, the point from which each of `points` takes
-            its second column.
-        places: The finished points that meet the filters on keys, as indices into the columns.
-    """
-
-    values: Mapping[str, Any]
-    points: list[int] = field(default_factory=list)
-    rows: Sequence[PointRow] = ()
-    alternatives: int = 0
-    region: Region | None = None
-    recommendation: SweepRecommendation | None = None
-    second_points: Mapping[int, int] = field(default_factory=dict)
-    places: Ints = field(default_factory=lambda: np.zeros(0, np.int64), compare=False)
-
-
-@dataclass(frozen=True)
-class BestPoints:
-    """The points of a sweep, sorted by one column with the best point first.
-
-    Attributes:
-        by: The column that the points are sorted by.
-        largest: Whether large values are best.
-        where: The filters that the points meet.
-        per: The keys by which the points are grouped.
-        frontier: An optional second column. If it is set, a point is chosen only if no other point
-            in its group dominates it in the two columns.
-        groups: One group for each combination of values of `per`, or a single group.
-        without_election: The number of points that were omitted because they had no election.
-        keys: The swept keys to display.
-        ranges: The range-valued keys that have a swept part, such as the lower end.
-        ends: The columns that hold the confidence interval of `by`.
-        more: Additional columns, most important first.
-        has_limits: Whether any filter applies to a result instead of a key.
-        regions: The sampled keys for which each group has ranges.
-        trials_needed: The trials per point that a filter on a small rate needs, or 0 if the sweep
-            has enough trials.
-    """
-
-    by: str
-    largest: bool
-    where: Sequence[str]
-    per: Sequence[str]
-    frontier: str | None
-    groups: Sequence[Group]
-    without_election: int
-    keys: Sequence[str]
-    ranges: Sequence[str]
-    ends: Sequence[str]
-    more: Sequence[str]
-    has_limits: bool = False
-    regions: Sequence[str] = ()
-    trials_needed: int = 0
-    filtered: Sequence[str] = ()
-    """The columns that the filters name."""
-    worst: bool = False
-    """Whether the order is reversed, so that the worst point comes first."""
-    has_configurations: bool = False
-    """Whether each row stands for a configuration in its worst condition."""
-    is_named: bool = False
-    """Whether the user named the additional columns, for which a table may exceed its width."""
-
-    @property
-    def binned(self) -> list[str]:
-        """The keys in `per` that were put into bins."""
-        binned = []
-        for key in self.per:
-            if any(isinstance(group.values[key], Span) for group in self.groups):
-                binned.append(key)
-        return binned
-
-    @property
-    def shows_ranges(self) -> bool:
-        """Whether reports show the ranges that meet the limits, instead of the best points."""
-        return bool(self.regions and self.has_limits and self.rows)
-
-    @property
-    def rows(self) -> list[PointRow]:
-        return [row for group in self.groups for row in group.rows]
-
-    @property
-    def total(self) -> int:
-        """The number of points that meet the filters."""
-        return sum(len(group.points) for group in self.groups)
-
-    @property
-    def settings(self) -> list[str]:
-        """The keys that a reader must configure to reproduce a point.
-
-        The keys in `per` are omitted, and a key for part of a range is replaced by the key for the
-        whole range.
-        """
-        keys = (_whole_key(key) for key in self.keys if key not in self.per)
-        return [key for key in dict.fromkeys(keys) if key not in (self.by, *self.per)]
-
-    @property
-    def shown(self) -> list[str]:
-        """The names of all displayed columns, in order."""
-        names = ["point", *self.keys, *self.ranges]
-        names += [self.by, *self.ends]
-        if self.frontier is not None:
-            names.append(self.frontier)
-        names += self.more
-        return list(dict.fromkeys(names))
-
-    def records(self, names: Sequence[str]) -> list[dict[str, Any]]:
-        """Return these columns of each row. A group without points has a row with only its keys."""
-        binned = self.binned
-        records = []
-        for group in self.groups:
-            rows = group.rows
-            if not rows and self.per:
-                rows = [group.values]
-            for row in rows:
-                # A bin is not a value of its key, so it moves to a separate column.
-                record = dict.fromkeys(names)
-                for name in names:
-                    if not isinstance(row.get(name), Span):
-                        record[name] = row.get(name)
-                record |= {f"{key}.bin": group.values[key] for key in binned}
-                record |= self._region_cells(group.region)
-                if RECOMMENDED in row:
-                    record[RECOMMENDED] = row[RECOMMENDED]
-                records.append(record)
-        return records
-
-    def _region_cells(self, region: Region | None) -> dict[str, Any]:
-        ranges = self.ranges_of(region)
-        cells = {f"{key}.range": ranges.get(key) for key in self.regions}
-        if self.regions and self.has_limits:
-            # With limits, a region's `outcome` is the fraction of its points that meet them.
-            cells["range.qualifying_share"] = region.outcome if region and ranges else None
-        return cells
-
-    def ranges_of(self, region: Region | None) -> Mapping[str, Any]:
-        """Return the ranges of a region, or none if too few of its points meet the filters."""
-        if region is None or (self.has_limits and not region.is_reliable):
-            return {}
-        return region.values
-
-    @property
-    def differing_environment(self) -> list[str]:
-        """The environment keys, including the cluster size, that differ between the rows."""
-        if not self.per:
-            return []
-        keys = [key for key in self.settings if key.startswith((*ENVIRONMENT, "cluster.nodes"))]
-        return [key for key in keys if len({str(row[key]) for row in self.rows}) > 1]
-
-
-class Query:
-    """How the points are sorted, grouped and filtered, with the full names of the columns.
-
-    Attributes:
-        question: The question for each group's recommendation, or None to rank single points.
-        conditions: The keys over which a frontier takes each configuration's worst values.
-    """
-
-    def __init__(
-        self,
-        result: SweepColumns,
-        by: str | None = None,
-        count: int | None = None,
-        largest: bool | None = None,
-        more: Sequence[str] | None = None,
-        where: Sequence[str] = (),
-        *,
-        per: Sequence[str] = (),
-        frontier: str | None = None,
-        worst: bool = False,
-    ) -> None:
-        """The arguments are those of `raftfast top`. `more` are further columns to display."""
-        # DERIVED are the ranges of timeouts and their parts, which are columns even if not swept.
-        self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
-        self.seeks_best_per_group = bool(self.per) and frontier is None and not worst
-        self.question = None
-        if self.seeks_best_per_group:
-            self.question = _group_question(result, by, where, largest, self.per)
-        with Origin("frontier").blamed():
-            self.frontier = None if frontier is None else result.sort_column(frontier)
-        # A frontier of needless elections measures all running clusters, so they judge it, too.
-        is_running = self.question is not None or self.frontier == NEEDLESS
-        default = default_metric(result) if is_running else default_sort_column(result)
-        self.by = result.sort_column(by or default)
-        self.count = count or _default_count(self.per, frontier)
-        self.more = more
-        self.worst = worst
-        self.largest = Metric.of(self.by).is_better_if_larger if largest is None else largest
-        if worst:
-            reject_arguments("applies only to the best points", frontier=frontier)
-            self.largest = not self.largest
-        if self.frontier == self.by:
-            raise Origin("frontier").wrong(frontier, "must differ from the column to sort by")
-        self.sort_columns = [self.by] if self.frontier is None else [self.by, self.frontier]
-        self.conditions = _frontier_conditions(result, self) if self.frontier else []
-
-        # A filter either selects points by a key, or is a constraint on their results.
-        self.where = list(where)
-        if self.seeks_best_per_group:  # Otherwise, the shortest timeout would nearly always win.
-            named = [row_filter.column for row_filter in result.conditions(where)]
-            self.where += default_constraints(result, [self.by, *named])
-        filters = result.conditions(self.where)
-        keys = (*result.keys_swept, *DERIVED)
-        self.key_filters = [row_filter for row_filter in filters if row_filter.column in keys]
-        self.has_constraints = len(self.key_filters) < len(filters)
-        self.filtered_columns = [row_filter.column for row_filter in filters]
-        columns = self.sort_columns + self.filtered_columns
-        columns += [result.column(name) for name in more or ()]
-        warn_of_inapplicable_metrics(dict.fromkeys(columns), result.spec.kinds)
-
-
-def _group_question(
-    result: SweepColumns, by: str | None, where: Sequence[str], largest: bool | None, per: list[str]
-) -> Question | None:
-    with suppress(NoSettingsError):  # The column may be a key, or the sample may be mixed.
-        question = Question(result, by, where, over=None, largest=largest)
-        groups_are_points = set(result.spec.keys) <= set(per)
-        if question.choices and not groups_are_points:
-            return question
-    return None
-
-
-def _frontier_conditions(result: SweepColumns, query: Query) -> list[str]:
-    if has_mixed_sample(result.spec, None):
-        return []
-    conditions = condition_keys(result.spec, None)
-    has_choices = len(conditions) < len(result.spec.keys)
-    is_trade_off = not set(conditions).isdisjoint(query.sort_columns)
-    vary_within_groups = not set(conditions) <= set(query.per)
-    if has_choices and vary_within_groups and not is_trade_off:
-        return conditions
-    return []
 
 
 def best_points(result: SweepColumns, query: Query) -> BestPoints:
@@ -427,16 +166,9 @@ def _deciding_values(
     return cells
 
 
-def _whole_key(key: str) -> str:
-    if key not in PART_KEYS:
-        return key
-    range_key, _ = PART_KEYS[key]
-    return range_key
-
-
 def _whole_ranges(keys: Sequence[str]) -> list[str]:
     """If a part of a range is swept, such as its lower end, the whole range is shown, too."""
-    return [whole for whole in dict.fromkeys(map(_whole_key, keys)) if whole not in keys]
+    return [whole for whole in dict.fromkeys(map(whole_range_key, keys)) if whole not in keys]
 
 
 def _ranked_points(result: SweepColumns, query: Query) -> list[int]:
@@ -465,12 +197,6 @@ def _extra_columns(result: SweepColumns, query: Query) -> list[str]:
     if result.table.stalls.are_exported or shows_stalls:
         columns += [name for name in result.table.flagged if name not in columns]
     return columns
-
-
-def _default_count(per: Sequence[str], frontier: str | None) -> int:
-    if frontier:
-        return _ROWS_MAX
-    return 1 if per else _DEFAULT_COUNT
 
 
 def _rows_with_bounds(
@@ -570,8 +296,8 @@ def _groups(
     bins_by_key = {key: Bins.of(values, bins_max) for key, values in zip(per, columns, strict=True)}
     group_of_place, first_places = _number_groups(list(bins_by_key.values()))
     group_count = first_places.size
-    if group_count > _ROWS_MAX:
-        problem = f"has {group_count:,} combinations; at most {_ROWS_MAX:,} can be shown"
+    if group_count > ROWS_MAX:
+        problem = f"has {group_count:,} combinations; at most {ROWS_MAX:,} can be shown"
         raise Origin("per").wrong(",".join(per), problem)
 
     def split_by_group(places: Ints) -> list[Ints]:

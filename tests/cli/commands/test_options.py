@@ -18,7 +18,7 @@ TUNE, SWEEP = "cli.commands.tune.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "cli.commands.compare.compare", "cli.commands.rank.rank"
 POINTS, TOP = (
     "cli.commands.compare.compare_points",
-    "sweeps.analysis.best_points.Query.__init__",
+    "sweeps.analysis.ranking_query.Query.__init__",
 )
 READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
 MEASURE = "cli.commands.measure.measure"

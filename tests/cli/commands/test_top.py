@@ -12,7 +12,7 @@ from raftfast.output.reports.descriptions import WIDTH
 from raftfast.output.reports.document import Document, Report
 from raftfast.output.reports.sweep.best_points import sections
 from raftfast.output.reports.sweep.facts import facts
-from raftfast.sweeps.analysis.best_points import BestPoints, Group
+from raftfast.sweeps.analysis.ranking import BestPoints, Group
 from raftfast.sweeps.runner import sweep
 from tests.support.command import raftfast
 from tests.support.rankings import best_points

@@ -18,7 +18,7 @@ from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_caption import Caption
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
-from raftfast.sweeps.analysis.best_points import BestPoints, Group
+from raftfast.sweeps.analysis.ranking import BestPoints, Group
 from raftfast.sweeps.specs.axes import Axis
 from tests.output.reports.compare.test_compare_cells import row
 from tests.output.reports.compare.test_compare_reports import points

@@ -10,10 +10,10 @@ from raftfast.output.reports.sweep.importance import ImportanceReport
 from raftfast.ranking.report import LeaderboardReport
 from raftfast.ranking.result import Fitted, Leaderboard, Standing
 from raftfast.runs.long_run.expectation import Expectation
-from raftfast.sweeps.analysis.best_points import BestPoints, Group
 from raftfast.sweeps.analysis.bins import Span
 from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ratio
 from raftfast.sweeps.analysis.importance import Importance
+from raftfast.sweeps.analysis.ranking import BestPoints, Group
 from raftfast.sweeps.analysis.regions import Region
 from tests.output.content import assert_says
 

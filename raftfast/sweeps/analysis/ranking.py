@@ -56,6 +56,12 @@ class Group:
     second_points: Mapping[int, int] = field(default_factory=dict)
     places: Ints = field(default_factory=lambda: np.zeros(0, np.int64), compare=False)
 
+    def problems(self, rank: int) -> str | None:
+        """Return the known problems of the configuration behind one of the `rows`."""
+        if self.recommendation is None or not self.rows:
+            return None
+        return self.recommendation.problems.text(int(self.recommendation.decision.order[rank]))
+
 
 @dataclass(frozen=True)
 class BestPoints:
@@ -149,12 +155,13 @@ class BestPoints:
     def records(self, names: Sequence[str]) -> list[dict[str, Any]]:
         """Return these columns of each row. A group without points has a row with only its keys."""
         binned = self.binned
+        has_recommendations = any(group.recommendation for group in self.groups)
         records = []
         for group in self.groups:
             rows = group.rows
             if not rows and self.per:
                 rows = [group.values]
-            for row in rows:
+            for rank, row in enumerate(rows):
                 # A bin is not a value of its key, so it moves to a separate column.
                 record = dict.fromkeys(names)
                 for name in names:
@@ -162,6 +169,8 @@ class BestPoints:
                         record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
+                if has_recommendations:
+                    record["problems"] = group.problems(rank)
                 if RECOMMENDED in row:
                     record[RECOMMENDED] = row[RECOMMENDED]
                 records.append(record)

@@ -171,6 +171,14 @@ def test_each_group_keeps_the_safeguards(tmp_path):
     assert "Shorter timeouts are not recommended" in " ".join(text.split())
 
 
+def test_the_rows_of_a_group_name_the_flaw_of_its_strategy():
+    vary = {"strategy": ["fixed", "slots", "uniform"], "election.low": [150, 300]}
+    with raftfast.sweep("paper", vary=vary, trials=100, jobs=1) as result:
+        rows = result.top(per="strategy", count=2)
+    has_flaw = [(row["strategy"], "without a leader" in (row["problems"] or "")) for row in rows]
+    assert has_flaw == [("fixed", False), *[("slots", True)] * 2, *[("uniform", False)] * 2]
+
+
 def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():
     vary = {"election-timeout": [2000, 3000], "latency": [1, 5]}
     with raftfast.sweep({"base": ETCD, "sweep": vary, "trials": 200}, jobs=1) as result:

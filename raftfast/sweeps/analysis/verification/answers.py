@@ -43,6 +43,8 @@ def answer(
         cell = need.row, need.column
         if need.topic == Topic.CLUSTER:
             known.record(cell, need.stage, result)
+            if need.stage == Stage.CONFIRMED:
+                known.shares[cell] = _share(known, need)
         elif need.topic == Topic.TRIALS:
             assert known.setup.bounds is not None
             known.setup.bounds.sharpen(cell, need.stage, *result)
@@ -62,7 +64,11 @@ def _task(known: Knowledge, need: Need) -> Task:
     if need.stage != Stage.CONFIRMED:
         return measuring(point, need.stage)
     limit = known.needless_max if known.needless_max < math.inf else NEEDLESS_MAX
-    return measuring(point, need.stage, limit, known.confirmations[need.row].share)
+    return measuring(point, need.stage, limit, _share(known, need))
+
+
+def _share(known: Knowledge, need: Need) -> float:
+    return need.share or known.confirmations[need.row].share
 
 
 def _apply_rules(known: Knowledge, problems: ConfigurationProblems, row: int) -> None:

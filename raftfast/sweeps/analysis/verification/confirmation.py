@@ -14,6 +14,7 @@ from raftfast.scenarios.scenario import Scenario
 
 _SHARING_MAX = 4
 """Up to this many confirming runs of a configuration share one budget of simulated events."""
+_SHARE_AFTER_FAILURES = 4.0
 
 
 class Confirmation(NamedTuple):
@@ -37,6 +38,19 @@ def plan_confirmation(
     # The smallest sample simulates too few of the many slow writes.
     writing = (column for column, cluster in clusters.items() if has_slow_writes(cluster))
     return Confirmation(list(dict.fromkeys([*columns, *writing])), share)
+
+
+def longer_share(share: float, *, has_failures: bool) -> float | None:
+    """Return the budget for repeating a winner's run that has ended early, or None.
+
+    The winner gets the whole budget, as in `run`. It gets more if the condition `has_failures` of
+    other configurations, which show that its spikes really cause elections.
+    """
+    if share < 1:
+        return 1.0
+    if has_failures and share < _SHARE_AFTER_FAILURES:
+        return _SHARE_AFTER_FAILURES
+    return None
 
 
 def harshest_conditions(

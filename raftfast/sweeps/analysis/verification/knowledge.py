@@ -88,6 +88,7 @@ class Knowledge:
         stages: The highest `Stage` of each cell, up to PRECISE.
         values: The STALL_COLUMNS of each measured cell, along a third axis.
         confirmed: The evidence of the stage CONFIRMED.
+        shares: The share of the budget that each confirming run has had.
         failures: The measured failures of each row, by their column.
         inherited: The stage of the failure that each cell has inherited, or NONE.
         failed_columns: The number of failures in each column.
@@ -117,6 +118,7 @@ class Knowledge:
         self.values = np.full((*shape, len(STALL_COLUMNS)), np.nan)
         self.is_open = np.zeros(shape, dtype=bool)
         self.confirmed: dict[Cell, Evidence] = {}
+        self.shares: dict[Cell, float] = {}
         self.confirmations: dict[int, Confirmation] = {}
         self.probed: set[Cell] = set()
         self.failures: dict[int, dict[int, Evidence]] = {}

@@ -13,6 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from raftfast._util.type_aliases import Bools, Floats
+from raftfast.runs.long_run.hazards import SPIKES
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, safest_of
 from raftfast.sweeps.analysis.listed_rows import (
@@ -24,6 +25,7 @@ from raftfast.sweeps.analysis.listed_rows import (
 from raftfast.sweeps.analysis.next_sweep import explained_rejection
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.point_judge import Stage
+from .confirmation import longer_share
 from .knowledge import RATE, Knowledge
 
 _WASTE_DIVISOR = 8
@@ -51,13 +53,19 @@ class Topic(Enum):
 
 
 class Need(NamedTuple):
-    """An open question. `is_of_rival` says that it concerns the winner, and not the leaders."""
+    """An open question.
+
+    Attributes:
+        is_of_rival: Whether it concerns the winner, and not the leaders.
+        share: A confirming run's share of the budget, if that is not the row's usual share.
+    """
 
     topic: Topic
     row: int
     column: int = 0
     stage: Stage = Stage.NONE
     is_of_rival: bool = False
+    share: float = 0.0
 
     @property
     def kind(self) -> Hashable:
@@ -284,7 +292,22 @@ def _winner_needs(known: Knowledge, row: int) -> list[Need]:
     if not needs and not setup.has_stalls:  # Stall metrics time a failover until its leader lasts.
         columns = (one for one in setup.clusters.with_faults if (row, one) not in known.probed)
         needs = [Need(Topic.LEADER, row, column) for column in columns]
-    return needs or _confirmation_needs(known, row, known.required_columns)
+    needs = needs or _confirmation_needs(known, row, known.required_columns)
+    return needs or _longer_run_needs(known, row)
+
+
+def _longer_run_needs(known: Knowledge, row: int) -> list[Need]:
+    """Of many rows, one will pass a short run with spikes by luck, so lengthen the winner's."""
+    needs = []
+    for column in known.required_columns:
+        evidence = known.confirmed.get((row, column))
+        if not (evidence and evidence.open_run and SPIKES in evidence.open_run.causes):
+            continue
+        has_failures = column in known.unconfirmed_columns
+        if share := longer_share(known.shares[row, column], has_failures=has_failures):
+            needs.append(Need(Topic.CLUSTER, row, column, Stage.CONFIRMED, share=share))
+    likely_failures = [need for need in needs if need.column in known.unconfirmed_columns]
+    return likely_failures or needs
 
 
 def _confirmation_needs(known: Knowledge, row: int, columns: Iterable[int]) -> list[Need]:

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
-from raftfast.runs.long_run.hazards import Hazards
+from raftfast.runs.long_run.hazards import SPIKES, Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.verification import confirmation
 from raftfast.sweeps.analysis.verification.measurements import Measurements
@@ -179,6 +179,36 @@ def test_up_to_four_confirmed_conditions_share_a_budget(monkeypatch, hazards, mi
     runs = ScriptedRuns(spec, has_stalls=True)
     assert recommended(spec, runs=runs).winner == 0
     assert runs.shares == [1 / 4] * runs_made
+
+
+class RareSpikes(ScriptedRuns):
+    """A whole budget lasts for a tenth of a month. `per_month` has the true rates by point."""
+
+    def __init__(self, spec, per_month):
+        super().__init__(spec)
+        self.per_month = per_month
+
+    def _result(self, task):
+        if task.arguments[:1] == (Stage.CONFIRMED,):
+            months = task.arguments[-1] / 10
+            elections = int(self.per_month.get(task.point, 0) * months)
+            self.plain_runs[task.point] = spike_run(elections, months)
+        return super()._result(task)
+
+
+@pytest.mark.parametrize(
+    ("per_month", "winner", "longest_share"),
+    [({}, 0, 1), ({0: 15}, 1, 4), ({0: 15, 3: 3}, 2, 4), ({2: 100, 5: 3}, 2, 4)],
+)
+def test_a_winner_has_not_just_passed_a_short_run_by_luck(
+    monkeypatch, per_month, winner, longest_share
+):
+    monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(1, 0, 0))
+    monkeypatch.setattr(confirmation, "missed_causes", lambda _: [SPIKES])
+    runs = RareSpikes(GRID, per_month)
+    found = recommended(GRID, runs=runs)
+    assert (found.winner, max(runs.shares)) == (winner, longest_share)
+    assert found.spike_run.months == 0.1  # Only a condition with failures gets more than `run`.
 
 
 def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():

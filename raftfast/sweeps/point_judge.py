@@ -14,6 +14,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
+from raftfast.runs.long_run.hazards import SPIKES, missed_causes, network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.rate import MonthlyRate
@@ -58,6 +59,8 @@ _EFFORTS = {
     Stage.CONFIRMED: Effort.SETTLED,
 }
 _FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
+_EXPORTED_SHARES = {Stage.ROUGH: 1 / 8, Stage.PRECISE: 1.0}
+"""The share of the budget for the confirming run of an exported point with latency spikes."""
 
 
 class PointJudge:
@@ -90,6 +93,23 @@ class PointJudge:
             return self._measure(seeded_scenario(self.spec, point), Stage(stage), limit, share)
         except RaftfastError as error:
             return Evidence.of_error(error)
+
+    def has_spikes(self, point: int) -> bool:
+        """Return whether latency spikes may cause elections, which only a confirming run finds."""
+        try:
+            cluster = self.cluster(point)
+            return network_may_depose(cluster) and SPIKES in missed_causes(cluster)
+        except RaftfastError:  # `measure` reports the error.
+            return False
+
+    def exported(self, point: int, stage: int) -> Evidence:
+        """Like `measure`, but with the elections from spikes, as no confirmation will follow."""
+        evidence = self.measure(point, stage)
+        if evidence.flaw or not self.has_spikes(point):
+            return evidence
+        run = self.measure(point, Stage.CONFIRMED, share=_EXPORTED_SHARES[Stage(stage)]).run
+        rate = evidence.rate.with_run(run, NEEDLESS_MAX) if run else evidence.rate
+        return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
 
     def current_lost_leases(self, point: int, kept_keys: Sequence[str]) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""

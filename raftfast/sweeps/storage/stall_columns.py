@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from raftfast import engine
 from raftfast.scenarios.strategies.named_strategies import is_code, timeouts_strategy_name
 from raftfast.sweeps.specs.spec import Spec
+lazy from raftfast.runs.long_run.hazards import SPIKES, missed_causes, network_may_depose
 from .meta_table import STALL_COLUMNS, StallRecord, are_requested
 from .store import Store
 
@@ -21,7 +22,8 @@ _ROUGH_TRIALS_MAX = 10_000  # More trials than the default ask for precision.
 _EXPORTED_POINTS_MAX = 400
 """This many rough measurements take the compiled engine a few seconds."""
 _SLOW_DIVISOR = 8
-"""A measurement is at least this much slower if it is precise, interpreted, or has slow writes."""
+"""A measurement is at least this much slower if it is precise or interpreted, or if it has slow
+writes or latency spikes."""
 _MISSING = [math.nan] * len(STALL_COLUMNS)
 
 Measure = Callable[[Sequence[int]], Iterator[dict[int, StallRecord | str]]]
@@ -99,8 +101,16 @@ class StallColumns:
             return True
         # Count all points, because the result must not depend on what earlier queries have stored.
         has_writes = any(kind.scenario.writes_per_s for kind in self.spec.kinds)
-        slowdowns = has_writes, not allows_rough(self.spec), engine.name() == engine.PYTHON
+        is_interpreted = engine.name() == engine.PYTHON
+        slowdowns = has_writes, not allows_rough(self.spec), is_interpreted, self._has_spikes()
         return bool(self.spec.size <= _EXPORTED_POINTS_MAX / _SLOW_DIVISOR ** sum(slowdowns))
+
+    def _has_spikes(self) -> bool:
+        if self.spec.size > _EXPORTED_POINTS_MAX:
+            return False  # The sweep is too large anyway.
+        (points,) = self._store.columns(["point"])
+        scenarios = filter(network_may_depose, map(self.spec.simulated, points))
+        return any(SPIKES in missed_causes(scenario) for scenario in scenarios)
 
     @cached_property
     def contenders(self) -> dict[int, list[float]]:

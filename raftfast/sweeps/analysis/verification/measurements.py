@@ -20,7 +20,7 @@ from raftfast._util.type_aliases import Bools, Floats, Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.statistics.metric import Metric
-from raftfast.sweeps.cluster_runs import ClusterRuns, Task, measuring
+from raftfast.sweeps.cluster_runs import ClusterRuns, Task, exporting, measuring
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.point_judge import PointJudge, Stage, stall_outcome, stored_evidence
 from raftfast.sweeps.specs.spec import Spec
@@ -100,10 +100,10 @@ class Measurements:
         """Yield the stall metrics of these points in batches, or the reasons why they have none."""
         stage = self.judge.exported_stage
         # The file keeps these results in its columns, so they are not added to `_known`.
-        with ClusterRuns(self.judge, self._jobs, progress, dict(self._known)) as runs:
+        with ClusterRuns(self.judge, self._jobs, progress, {}) as runs:
             runs.total = len(points)
             for batch in batched(points, _STORED_AT_ONCE, strict=False):
-                tasks = [self._shared(measuring(point, stage)) for point in batch]
+                tasks = [self._shared(exporting(point, stage)) for point in batch]
                 results = zip(batch, runs.results(tasks), strict=True)
                 yield {point: stall_outcome(evidence, stage) for point, evidence in results}
 
@@ -117,7 +117,7 @@ class Measurements:
         values = np.reshape(self._stalls.values(rough), (-1, len(STALL_COLUMNS)))
         doubtful = list(compress(rough, is_open(constraint, values)))
         with self.session(progress):
-            results = self.results([measuring(point, Stage.PRECISE) for point in doubtful])
+            results = self.results([exporting(point, Stage.PRECISE) for point in doubtful])
         metric = Metric.of(constraint.column).column
         names = metric, f"{metric}.low", f"{metric}.high"
         cells: dict[int, dict[str, float | None]] = {}
@@ -131,14 +131,15 @@ class Measurements:
         if task.name in self._known or record is None:
             return self._known.get(task.name)
         is_same = task == measuring(task.point, Stage.ROUGH if record.is_rough else Stage.PRECISE)
-        # The columns lack the clients' lost leases.
-        if is_same and self.judge.spec.table("clients", task.point).lease == "none":
-            return stored_evidence(record.values)
-        return None
+        # The columns lack the clients' lost leases, and include the elections from spikes.
+        has_leases = self.judge.spec.table("clients", task.point).lease != "none"
+        if not is_same or has_leases or self.judge.has_spikes(task.point):
+            return None
+        return stored_evidence(record.values)
 
     def _shared(self, task: Task) -> Task:
         """Let the points that have the same running cluster share a measurement."""
-        if task.function is not PointJudge.measure:
+        if task.function not in (PointJudge.measure, PointJudge.exported):
             return task
         return task._replace(point=self._equal.first(task.point))
 

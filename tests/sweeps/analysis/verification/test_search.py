@@ -179,6 +179,28 @@ def test_the_rows_of_a_group_name_the_flaw_of_its_strategy():
     assert has_flaw == [("fixed", False), *[("slots", True)] * 2, *[("uniform", False)] * 2]
 
 
+def test_merged_shards_without_their_code_say_how_to_get_the_answer_of_one_sweep(tmp_path):
+    (tmp_path / "mine.py").write_text(
+        "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n", "utf-8"
+    )
+
+    def text(command):
+        return " ".join(run_command(*command.split(), cwd=tmp_path).stdout.split())
+
+    sweep = "sweep paper --strategy mine.py:Mine -L election.low=300,600 -n 20 -j1"
+    sweep += " --stalls 0.1/day --stall-ms 50..400"
+    assert "with its code" not in text(f"{sweep} -o whole.db")
+    for shard in 1, 2:
+        text(f"{sweep} --shard {shard}/2 -o {shard}.db")
+    text("merge s.db 1.db 2.db")
+    assert "precise estimate has decided" not in text(
+        "top s.db --where needless_per_month<5 --worst"
+    )
+    step = text("top s.db").partition("resume the sweep with its code: raftfast ")[2]
+    text(step)
+    assert text("top s.db") == text("top whole.db")
+
+
 def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():
     vary = {"election-timeout": [2000, 3000], "latency": [1, 5]}
     with raftfast.sweep({"base": ETCD, "sweep": vary, "trials": 200}, jobs=1) as result:

@@ -5,6 +5,7 @@ import math
 from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.output.reports.rates import following_rate_text, rate_text
 from raftfast.runs.long_run.limit import RARE_RATE
+from raftfast.statistics.metric import RATE
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
 from raftfast.sweeps.analysis.recommendation import Reason, SweepRecommendation
@@ -22,7 +23,7 @@ def against_current(names: ConfigurationNames) -> list[str]:
     if recommendation.qualifies(current) and _is_as_good(recommendation, current, winner):
         return [f"Your {name} is as good."]
     change = _change(recommendation, current, winner)
-    rates = _rates(recommendation, current, winner)
+    rates = "" if recommendation.by == RATE else _rates(recommendation, current, winner)
     reason = recommendation.reason(current)
     sentence = f"That is {change} your {name}{rates}" if change else ""
     if reason is None or (sentence and rates and reason == Reason.UNSTABLE):
@@ -48,9 +49,10 @@ def _change(recommendation: SweepRecommendation, current: int, winner: int) -> s
         return f"a change from {format_value(old, recommendation.by)} with"
     if abs(new - old) <= BAND * old:
         return "about the same as with"
+    about = "roughly " if recommendation.is_rough[current].any() else ""
     if new >= 2 * old:
-        return f"{times_as(new / old)} long as with"
-    return f"{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
+        return f"{about}{times_as(new / old)} long as with"
+    return f"{about}{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
 
 
 def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> str:

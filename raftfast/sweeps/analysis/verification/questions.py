@@ -41,6 +41,7 @@ amounts, such as latency and loss. Randomly drawn conditions can have dozens of 
 _LISTED_CELLS = 32  # the budget for the qualifying rows of a table
 _PRECISE_CELLS = 20  # A table of at most this size has no rough figures.
 _LISTED_MIN = 3
+_CURRENT_CELLS = 4  # With at most this many conditions, the current setting is precise anyway.
 
 
 class Topic(Enum):
@@ -142,13 +143,15 @@ def report_needs(
     explained = rejected.row if rejected else first
     on_terminal, on_page = _shown(known, recommendation, rejected.row if rejected else None, listed)
     named = [first, explained, *decision.tied[:_TIES_NAMED]]
+    precise = next((rows for rows in (on_page, on_terminal) if _is_affordable(known, rows)), [])
     if recommendation.current is not None:
         named.append(recommendation.current)
+        if len(known.stages[first]) <= _CURRENT_CELLS:  # The headline compares it with the winner.
+            precise = [*precise, recommendation.current]
     if decision.best_clear_pass is not None:
         named.append(decision.best_clear_pass)
     if decision.borderline_fail:
         named.append(decision.borderline_fail.configuration)
-    precise = next((rows for rows in (on_page, on_terminal) if _is_affordable(known, rows)), [])
     needs = []
     for row in dict.fromkeys([*named, *on_page]):
         needs += _shown_needs(known, row, is_precise=row in precise)

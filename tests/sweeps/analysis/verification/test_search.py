@@ -193,12 +193,24 @@ def test_merged_shards_without_their_code_say_how_to_get_the_answer_of_one_sweep
     for shard in 1, 2:
         text(f"{sweep} --shard {shard}/2 -o {shard}.db")
     text("merge s.db 1.db 2.db")
-    assert "precise estimate has decided" not in text(
-        "top s.db --where needless_per_month<5 --worst"
-    )
+    ranking = text("top s.db --where needless_per_month<5 --worst")
+    assert "only by chance" in ranking and "precise estimate has decided" not in ranking
     step = text("top s.db").partition("resume the sweep with its code: raftfast ")[2]
     text(step)
     assert text("top s.db") == text("top whole.db")
+
+
+@pytest.mark.parametrize(("conditions", "is_rough"), [(4, False), (5, True)])
+def test_the_change_from_the_current_setting_is_precise_or_called_rough(conditions, is_rough):
+    vary = {"election-timeout": range(1000, 4000, 200), "latency": range(1, 1 + conditions)}
+    stalls = 1, (100, 1500)
+    with raftfast.sweep("etcd", vary=vary, stalls=stalls, trials=200, jobs=1) as result:
+        found = result.recommend()
+        assert found.is_rough[found.current].any() == is_rough
+        text = " ".join(str(found).split())
+        by_rate = " ".join(str(result.recommend("needless_per_month")).split())
+    assert "% more than with your current" in text and ("That is roughly" in text) == is_rough
+    assert "That is a change from" in by_rate and "instead of" not in by_rate
 
 
 def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():

@@ -107,7 +107,8 @@ class PointJudge:
         evidence = self.measure(point, stage)
         if evidence.flaw or not self.has_spikes(point):
             return evidence
-        run = self.measure(point, Stage.CONFIRMED, share=_EXPORTED_SHARES[Stage(stage)]).run
+        share = _EXPORTED_SHARES[Stage(stage)]
+        run = self.measure(point, Stage.CONFIRMED, NEEDLESS_MAX, share).run
         rate = evidence.rate.with_run(run, NEEDLESS_MAX) if run else evidence.rate
         return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
 

@@ -100,10 +100,10 @@ class Measurements:
         """Yield the stall metrics of these points in batches, or the reasons why they have none."""
         stage = self.judge.exported_stage
         # The file keeps these results in its columns, so they are not added to `_known`.
-        with ClusterRuns(self.judge, self._jobs, progress, {}) as runs:
+        with ClusterRuns(self.judge, self._jobs, progress, dict(self._known)) as runs:
             runs.total = len(points)
             for batch in batched(points, _STORED_AT_ONCE, strict=False):
-                tasks = [self._shared(exporting(point, stage)) for point in batch]
+                tasks = [self._exporting(point, stage) for point in batch]
                 results = zip(batch, runs.results(tasks), strict=True)
                 yield {point: stall_outcome(evidence, stage) for point, evidence in results}
 
@@ -117,7 +117,7 @@ class Measurements:
         values = np.reshape(self._stalls.values(rough), (-1, len(STALL_COLUMNS)))
         doubtful = list(compress(rough, is_open(constraint, values)))
         with self.session(progress):
-            results = self.results([exporting(point, Stage.PRECISE) for point in doubtful])
+            results = self.results([self._exporting(point, Stage.PRECISE) for point in doubtful])
         metric = Metric.of(constraint.column).column
         names = metric, f"{metric}.low", f"{metric}.high"
         cells: dict[int, dict[str, float | None]] = {}
@@ -125,6 +125,13 @@ class Measurements:
             numbers = [None] * 3 if evidence.flaw else evidence.figures._estimate(metric)[:3]
             cells[point] = dict(zip(names, numbers, strict=True))
         return cells
+
+    def _exporting(self, point: int, stage: Stage) -> Task:
+        """Return the task for a point's columns. Without spikes, an earlier search may have it."""
+        searched = self._shared(measuring(point, stage))
+        if searched.name in self._known and not self.judge.has_spikes(point):
+            return searched
+        return self._shared(exporting(point, stage))
 
     def _recalled(self, task: Task, record: StallRecord | None) -> Any:
         """Return a task's result if an earlier query or an export has it, and otherwise None."""

@@ -213,6 +213,14 @@ def test_the_change_from_the_current_setting_is_precise_or_called_rough(conditio
     assert "That is a change from" in by_rate and "instead of" not in by_rate
 
 
+def test_the_only_configuration_of_a_group_must_keep_the_leases():
+    vary = {"election-timeout": [1000, 10_000], "latency": [1, 5]}
+    keys = {"clients.lease": "kubernetes", "stalls": (0.01, (100, 500)), "trials": 200, "jobs": 1}
+    with raftfast.sweep("etcd", vary=vary, **keys) as result:
+        assert result.recommend().lost_leases.keys() == {1}
+        assert [row["point"] is None for row in result.top(per="election-timeout")] == [False, True]
+
+
 def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():
     vary = {"election-timeout": [2000, 3000], "latency": [1, 5]}
     with raftfast.sweep({"base": ETCD, "sweep": vary, "trials": 200}, jobs=1) as result:

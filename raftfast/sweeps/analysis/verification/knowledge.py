@@ -56,6 +56,7 @@ class Setup:
         needs_figures: Whether reports show stall metrics. Otherwise, only stability matters.
         has_code: Whether a strategy is in Python, so that the sweep has measured all its points.
         has_leases: Whether the lost leases of clients limit the choice in each condition.
+        is_precise: Whether the sweep has so many trials that its reports show no rough figures.
         bounds: The trials' bounds on the metric, if they have any.
     """
 
@@ -69,6 +70,7 @@ class Setup:
     needs_figures: bool
     has_code: bool
     has_leases: Bools
+    is_precise: bool = False
     bounds: TrialBounds | None = None
 
 

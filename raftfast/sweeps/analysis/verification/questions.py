@@ -137,7 +137,7 @@ def report_needs(
     if not is_explained:
         best = decision.order[: decision.qualifies.sum()][:listed].tolist()
         # Without rough points, the sweep has no column that could mark rough figures.
-        is_precise = not recommendation.result.table.flagged
+        is_precise = _is_affordable(known, best) or not recommendation.result.table.flagged
         return [need for row in best for need in _shown_needs(known, row, is_precise)]
     rejected = explained_rejection(recommendation)
     explained = rejected.row if rejected else first
@@ -350,7 +350,7 @@ def _shown(
 def _is_affordable(known: Knowledge, rows: Sequence[int]) -> bool:
     """Return whether these listed rows get precise figures. Code would make that too slow."""
     is_small = len(rows) * len(known.setup.clusters.columns) <= _PRECISE_CELLS
-    return is_small and not known.setup.has_code
+    return known.setup.is_precise or (is_small and not known.setup.has_code)
 
 
 def _shown_needs(known: Knowledge, row: int, is_precise: bool) -> list[Need]:

@@ -221,6 +221,21 @@ def test_the_only_configuration_of_a_group_must_keep_the_leases():
         assert [row["point"] is None for row in result.top(per="election-timeout")] == [False, True]
 
 
+MANY_ROWS = {"election-timeout": range(1500, 4500, 250), "latency": [1, 40], "nodes": [3, 5]}
+
+
+@pytest.mark.parametrize(("trials", "has_rough_rows"), [(10_000, True), (10_001, False)])
+def test_many_trials_leave_no_rough_row_in_a_report(trials, has_rough_rows):
+    with raftfast.sweep({"base": ETCD, "sweep": MANY_ROWS, "trials": trials}, jobs=1) as result:
+        assert ("rough" in str(result.recommend())) == has_rough_rows
+
+
+def test_a_few_runners_up_of_a_group_are_precise():
+    with raftfast.sweep({"base": ETCD, "sweep": MANY_ROWS, "trials": 200}, jobs=1) as result:
+        rows = result.top(per="latency", count=3)
+    assert [row["rough"] for row in rows] == [False] * 6
+
+
 def test_runners_up_are_precise_if_the_sweep_has_no_rough_points():
     vary = {"election-timeout": [2000, 3000], "latency": [1, 5]}
     with raftfast.sweep({"base": ETCD, "sweep": vary, "trials": 200}, jobs=1) as result:

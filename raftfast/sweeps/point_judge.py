@@ -14,7 +14,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
-from raftfast.runs.long_run.hazards import SPIKES, missed_causes, network_may_depose
+from raftfast.runs.long_run.hazards import has_spikes
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.rate import MonthlyRate
@@ -95,10 +95,8 @@ class PointJudge:
             return Evidence.of_error(error)
 
     def has_spikes(self, point: int) -> bool:
-        """Return whether latency spikes may cause elections, which only a confirming run finds."""
         try:
-            cluster = self.cluster(point)
-            return network_may_depose(cluster) and SPIKES in missed_causes(cluster)
+            return has_spikes(self.cluster(point))
         except RaftfastError:  # `measure` reports the error.
             return False
 

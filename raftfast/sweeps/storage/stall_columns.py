@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from raftfast import engine
 from raftfast.scenarios.strategies.named_strategies import is_code, timeouts_strategy_name
 from raftfast.sweeps.specs.spec import Spec
-lazy from raftfast.runs.long_run.hazards import SPIKES, missed_causes, network_may_depose
+lazy from raftfast.runs.long_run.hazards import has_spikes
 from .meta_table import STALL_COLUMNS, StallRecord, are_requested
 from .store import Store
 
@@ -109,8 +109,7 @@ class StallColumns:
         if self.spec.size > _EXPORTED_POINTS_MAX:
             return False  # The sweep is too large anyway.
         (points,) = self._store.columns(["point"])
-        scenarios = filter(network_may_depose, map(self.spec.simulated, points))
-        return any(SPIKES in missed_causes(scenario) for scenario in scenarios)
+        return any(has_spikes(self.spec.simulated(point)) for point in points)
 
     @cached_property
     def contenders(self) -> dict[int, list[float]]:

@@ -213,12 +213,14 @@ def test_the_change_from_the_current_setting_is_precise_or_called_rough(conditio
     assert "That is a change from" in by_rate and "instead of" not in by_rate
 
 
-def test_the_only_configuration_of_a_group_must_keep_the_leases():
+def test_the_only_configuration_of_a_group_must_keep_the_leases(tmp_path):
     vary = {"election-timeout": [1000, 10_000], "latency": [1, 5]}
     keys = {"clients.lease": "kubernetes", "stalls": (0.01, (100, 500)), "trials": 200, "jobs": 1}
-    with raftfast.sweep("etcd", vary=vary, **keys) as result:
+    with raftfast.sweep("etcd", tmp_path / "s.db", vary=vary, **keys) as result:
         assert result.recommend().lost_leases.keys() == {1}
         assert [row["point"] is None for row in result.top(per="election-timeout")] == [False, True]
+    text = run_command("top", "s.db", "--per", "election-timeout", cwd=tmp_path).stdout
+    assert "lose too many of the clients' leases" in " ".join(text.split())
 
 
 MANY_ROWS = {"election-timeout": range(1500, 4500, 250), "latency": [1, 40], "nodes": [3, 5]}

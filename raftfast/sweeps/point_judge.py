@@ -59,7 +59,7 @@ _EFFORTS = {
     Stage.CONFIRMED: Effort.SETTLED,
 }
 _FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
-_EXPORTED_SHARES = {Stage.ROUGH: 1 / 8, Stage.PRECISE: 1.0}
+EXPORTED_SHARES = {Stage.ROUGH: 1 / 8, Stage.PRECISE: 1.0}
 """The share of the budget for the confirming run of an exported point with latency spikes."""
 
 
@@ -105,10 +105,8 @@ class PointJudge:
         evidence = self.measure(point, stage)
         if evidence.flaw or not self.has_spikes(point):
             return evidence
-        share = _EXPORTED_SHARES[Stage(stage)]
-        run = self.measure(point, Stage.CONFIRMED, NEEDLESS_MAX, share).run
-        rate = evidence.rate.with_run(run, NEEDLESS_MAX) if run else evidence.rate
-        return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
+        share = EXPORTED_SHARES[Stage(stage)]
+        return with_run_of(self.measure(point, Stage.CONFIRMED, NEEDLESS_MAX, share), evidence)
 
     def current_lost_leases(self, point: int, kept_keys: Sequence[str]) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""
@@ -193,6 +191,12 @@ def _with_pauses(evidence: Evidence, paused: Evidence) -> Evidence:
     if paused.effort == Effort.GLANCE:  # It has stopped before it could tell the causes apart.
         added = max(paused.rate.value - rate.value, 0)
     rate = rate._replace(value=rate.value + added, low=rate.low + added, high=rate.high + added)
+    return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
+
+
+def with_run_of(confirmed: Evidence, evidence: Evidence) -> Evidence:
+    """Add the elections of another measurement's confirming run to `evidence`."""
+    rate = evidence.rate.with_run(confirmed.run, NEEDLESS_MAX) if confirmed.run else evidence.rate
     return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
 
 

@@ -44,7 +44,7 @@ def answer(
         if need.topic == Topic.CLUSTER:
             known.record(cell, need.stage, result)
             if need.stage == Stage.CONFIRMED:
-                known.shares[cell] = _share(known, need)
+                known.shares[cell] = need.share
         elif need.topic == Topic.TRIALS:
             assert known.setup.bounds is not None
             known.setup.bounds.sharpen(cell, need.stage, *result)
@@ -64,11 +64,7 @@ def _task(known: Knowledge, need: Need) -> Task:
     if need.stage != Stage.CONFIRMED:
         return measuring(point, need.stage)
     limit = known.needless_max if known.needless_max < math.inf else NEEDLESS_MAX
-    return measuring(point, need.stage, limit, _share(known, need))
-
-
-def _share(known: Knowledge, need: Need) -> float:
-    return need.share or known.confirmations[need.row].share
+    return measuring(point, need.stage, limit, need.share)
 
 
 def _apply_rules(known: Knowledge, problems: ConfigurationProblems, row: int) -> None:

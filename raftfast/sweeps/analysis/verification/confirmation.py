@@ -15,6 +15,7 @@ from raftfast.scenarios.scenario import Scenario
 _SHARING_MAX = 4
 """Up to this many confirming runs of a configuration share one budget of simulated events."""
 _SHARE_AFTER_FAILURES = 4.0
+"""This many budgets simulate a few weeks of etcd with spikes, and take about ten seconds."""
 
 
 class Confirmation(NamedTuple):

@@ -19,10 +19,19 @@ from raftfast import engine
 from raftfast._util.type_aliases import Bools, Floats, Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
+from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.cluster_runs import ClusterRuns, Task, exporting, measuring
 from raftfast.sweeps.filters import Condition
-from raftfast.sweeps.point_judge import PointJudge, Stage, stall_outcome, stored_evidence
+from raftfast.sweeps.point_judge import (
+    EXPORTED_SHARES,
+    PointJudge,
+    Stage,
+    stall_outcome,
+    stall_values,
+    stored_evidence,
+    with_run_of,
+)
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.stalling_clusters import EqualClusters
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, StallRecord
@@ -107,6 +116,15 @@ class Measurements:
                 results = zip(batch, runs.results(tasks), strict=True)
                 yield {point: stall_outcome(evidence, stage) for point, evidence in results}
 
+    def with_spikes(self, points: Sequence[int]) -> dict[int, list[float]]:
+        """Return precise stall metrics, with the short confirming run of a rough export."""
+        share = EXPORTED_SHARES[Stage.ROUGH]
+        runs = self.results(
+            [measuring(one, Stage.CONFIRMED, NEEDLESS_MAX, share) for one in points]
+        )
+        precise = self.results([measuring(point, Stage.PRECISE) for point in points])
+        return dict(zip(points, map(stall_values, map(with_run_of, runs, precise)), strict=True))
+
     def deciding_values(
         self, constraint: Condition, points: Sequence[int], progress: Progress | None = None
     ) -> dict[int, dict[str, float | None]]:
@@ -127,7 +145,7 @@ class Measurements:
         return cells
 
     def _exporting(self, point: int, stage: Stage) -> Task:
-        """Return the task for a point's columns. Without spikes, an earlier search may have it."""
+        """Return the task for a point's columns. Without spikes, a search's result serves."""
         searched = self._shared(measuring(point, stage))
         if searched.name in self._known and not self.judge.has_spikes(point):
             return searched

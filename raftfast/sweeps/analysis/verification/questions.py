@@ -41,7 +41,7 @@ amounts, such as latency and loss. Randomly drawn conditions can have dozens of 
 _LISTED_CELLS = 32  # the budget for the qualifying rows of a table
 _PRECISE_CELLS = 20  # A table of at most this size has no rough figures.
 _LISTED_MIN = 3
-_CURRENT_CELLS = 4  # With at most this many conditions, the current setting is precise anyway.
+_FEW_CONDITIONS = 4  # With at most this many, the current setting is precise even in a large table.
 
 
 class Topic(Enum):
@@ -58,7 +58,7 @@ class Need(NamedTuple):
 
     Attributes:
         is_of_rival: Whether it concerns the winner, and not the leaders.
-        share: A confirming run's share of the budget, if that is not the row's usual share.
+        share: A confirming run's share of the budget.
     """
 
     topic: Topic
@@ -66,7 +66,7 @@ class Need(NamedTuple):
     column: int = 0
     stage: Stage = Stage.NONE
     is_of_rival: bool = False
-    share: float = 0.0
+    share: float = 1.0
 
     @property
     def kind(self) -> Hashable:
@@ -125,7 +125,10 @@ def report_needs(
     first = int(decision.order[0])
     if is_explained and not recommendation.has_choice:  # Such a report recommends nothing.
         needs = _figure_needs(known, first, _is_affordable(known, [first]))
-        return needs or _cells(known, first, np.flatnonzero(known.is_open[first]), Stage.PRECISE)
+        needs = needs or _cells(known, first, np.flatnonzero(known.is_open[first]), Stage.PRECISE)
+        if needs or not known.setup.may_measure:
+            return needs
+        return _confirmation_needs(known, first, known.required_columns)
     if decision.winner is not None:
         may_win = decision.qualifies
         for column, row in enumerate(decision.leaders.tolist()):
@@ -146,7 +149,7 @@ def report_needs(
     precise = next((rows for rows in (on_page, on_terminal) if _is_affordable(known, rows)), [])
     if recommendation.current is not None:
         named.append(recommendation.current)
-        if len(known.stages[first]) <= _CURRENT_CELLS:  # The headline compares it with the winner.
+        if len(known.stages[first]) <= _FEW_CONDITIONS:  # The headline states its difference.
             precise = [*precise, recommendation.current]
     if decision.best_clear_pass is not None:
         named.append(decision.best_clear_pass)
@@ -405,8 +408,10 @@ def _larger_samples(known: Knowledge, row: int, columns: Sequence[int]) -> list[
 
 def _cells(known: Knowledge, row: int, columns: Iterable[int], stage: Stage) -> list[Need]:
     """Ask for a stage in those of these conditions that have results, and lack that stage."""
+    usable = [int(column) for column in columns if known.is_usable[row, column]]
     if stage == Stage.CONFIRMED:
-        due = [column for column in columns if (row, column) not in known.confirmed]
-    else:
-        due = [column for column in columns if known.stage((row, column)) < stage]
-    return [Need(Topic.CLUSTER, row, int(one), stage) for one in due if known.is_usable[row, one]]
+        share = known.confirmations[row].share
+        due = [column for column in usable if (row, column) not in known.confirmed]
+        return [Need(Topic.CLUSTER, row, column, stage, share=share) for column in due]
+    due = [column for column in usable if known.stage((row, column)) < stage]
+    return [Need(Topic.CLUSTER, row, column, stage) for column in due]

@@ -57,7 +57,7 @@ class GroupGrid:
     def contested_columns(self, metrics: Iterable[str], reference: int, rows: Ints) -> set[int]:
         """Return the values whose groups may have a verdict that their average lacks.
 
-        Of many such values, return a few, from the most likely to the least likely one.
+        Of many such values, return an evenly spaced sample that includes the most likely one.
         """
         contested: set[int] = set()
         for metric in metrics:
@@ -65,9 +65,10 @@ class GroupGrid:
             is_known = ~np.isnan(differences.value)
             totals = _Differences(*(array.sum(axis=0, where=is_known) for array in differences))
             for sign in 1, -1:
-                is_shown = sign * totals.clarities >= _CLEAR
-                order = (sign * differences.clarities).max(axis=0).argsort(kind="stable")
-                contested.update(sampled_points(order[~is_shown[order]], _CONTESTED_MAX))
+                is_hidden = sign * totals.clarities < _CLEAR
+                clearest_groups = (sign * differences.clarities).max(axis=0)
+                hidden = sorted(np.flatnonzero(is_hidden).tolist(), key=clearest_groups.item)
+                contested.update(sampled_points(hidden, _CONTESTED_MAX))
         return contested
 
     def extreme_rows(

@@ -108,7 +108,7 @@ class StallColumns:
     def _has_spikes(self) -> bool:
         if self.spec.size > _EXPORTED_POINTS_MAX:
             return False  # The sweep is too large anyway.
-        (points,) = self._store.columns(["point"])
+        (points,) = self._store.columns(["point"])  # Only finished points are certainly valid.
         return any(has_spikes(self.spec.simulated(point)) for point in points)
 
     @cached_property

@@ -200,7 +200,8 @@ class Knowledge:
 
     def is_exact(self) -> Bools:
         """Return whether each cell has its final value of the metric."""
-        return np.asarray((self.stages == Stage.PRECISE) | (not self.is_metric_measured))
+        least = Stage.PRECISE if self.is_metric_measured else Stage.NONE
+        return self.stages >= least.value  # With the enum, numpy would first widen the array.
 
     def is_undecided(self, column: int) -> Bools:
         return np.asarray((self.stages[:, column] == Stage.NONE) | self.is_open[:, column])

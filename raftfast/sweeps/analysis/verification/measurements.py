@@ -119,11 +119,11 @@ class Measurements:
     def with_spikes(self, points: Sequence[int]) -> dict[int, list[float]]:
         """Return precise stall metrics, with the short confirming run of a rough export."""
         share = EXPORTED_SHARES[Stage.ROUGH]
-        runs = self.results(
-            [measuring(one, Stage.CONFIRMED, NEEDLESS_MAX, share) for one in points]
-        )
+        confirming = [measuring(point, Stage.CONFIRMED, NEEDLESS_MAX, share) for point in points]
+        confirmed = self.results(confirming)
         precise = self.results([measuring(point, Stage.PRECISE) for point in points])
-        return dict(zip(points, map(stall_values, map(with_run_of, runs, precise)), strict=True))
+        combined = map(with_run_of, confirmed, precise)
+        return dict(zip(points, map(stall_values, combined), strict=True))
 
     def deciding_values(
         self, constraint: Condition, points: Sequence[int], progress: Progress | None = None

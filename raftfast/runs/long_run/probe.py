@@ -18,7 +18,7 @@ from raftfast.core.config import EngineConfig
 from raftfast.errors import RaftfastError
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.replayed_calls import depends_on_order
-from raftfast.runs.worker import Worker
+from raftfast.runs.worker import CORE_ERRORS, Worker
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import median_ms
 from .stalls import MONTH_MS, steady
@@ -182,6 +182,8 @@ class Probe:
                 self._worker.grow(0)
         except RaftfastError:  # A jump, for example, can make a timeout invalid.
             return None
+        except CORE_ERRORS as error:
+            raise self._worker.core_error(0, error) from error
 
     def _observe(self, heartbeats: int, jump_ns: int = 0, samples: int = 1) -> Observation | None:
         rows = self._episodes(heartbeats, jump_ns)

@@ -236,7 +236,7 @@ needs_dask = pytest.mark.skipif(not importlib.util.find_spec("distributed"), rea
         ("-mscript", "forkserver", False, [SWEEP.format("")], "workers"),
         ("-", "spawn", True, [RANK.format("'slots'"), RUN], "workers"),
         ("-c", "spawn", True, OF_CLASS, "alone"),
-        ("script.py", "forkserver", False, [RUN], "alone"),
+        ("script.py", "spawn", False, [RUN], "alone"),
         ("script.py", "spawn", True, [RUN], "workers"),
         ("-c", "fork", False, [RUN], "workers"),
         pytest.param("script.py", "spawn", False, [DASK], "workers", marks=needs_dask),

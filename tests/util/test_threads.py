@@ -240,6 +240,29 @@ def run_with_changed_values(start, call, strategies):
 
 @linux
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    "earlier",
+    [
+        pytest.param("multiprocessing.RLock()", id="the lock of a progress bar"),
+        pytest.param("with ProcessPoolExecutor(1) as pool: pool.submit(abs, 1)", id="a pool"),
+    ],
+)
+def test_an_earlier_use_of_multiprocessing_takes_no_workers_away(earlier):
+    done = run_script(f"""
+import multiprocessing, resource, raftfast
+from concurrent.futures import ProcessPoolExecutor
+
+if __name__ == "__main__":
+    {earlier}
+    before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt
+    raftfast.run("paper", 2000, jobs=2, strategy=lambda u: 150 + 150 * u)
+    print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt > before)
+""")
+    assert done.stdout == "True\n"
+
+
+@linux
+@pytest.mark.slow
 def test_a_thread_never_makes_workers_import_the_script():
     done = run_with_changed_values(THREAD, RUN, FORMS)
     assert Path("imports.txt").read_text("utf-8") == "imported "

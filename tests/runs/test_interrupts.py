@@ -12,6 +12,8 @@ import pytest
 import raftfast
 from raftfast._util.interrupts import run_in_threads
 from raftfast.runs.batch import run_batch
+from raftfast.runs.long_run.judge import ClusterJudge
+from tests.support.command import raftfast as command
 from tests.support.time_limits import PATIENCE_S
 
 
@@ -94,3 +96,37 @@ def test_an_interrupt_at_any_step_of_a_wait_lets_the_threads_end(step):
     caller.start()
     caller.join(PATIENCE_S)
     assert not caller.is_alive()
+
+
+STALLING = "--stalls 1/day --stall-ms 100..2000"
+SWEEP = f"sweep etcd -L election-timeout=500,1000,2000 -L nodes=3,5 -n 100 {STALLING}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("output", ["--plot plot.png", "--report report.html", "--format md"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"run etcd -n 100 {STALLING}",
+        f"compare etcd consul -n 100 {STALLING}",
+        f"tune --preset etcd {STALLING}",
+        SWEEP,
+        "top sweep.db --frontier needless_per_month",
+        "top sweep.db --per nodes",
+    ],
+)
+def test_no_running_cluster_is_measured_after_ctrl_c(
+    in_tmp_path, rough_rates, monkeypatch, line, output
+):
+    calls = []
+
+    def interrupted(*arguments, **options):
+        calls.append(arguments)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(ClusterJudge, "measure", interrupted)
+    if line.startswith("top"):
+        command(*SWEEP.split(), "-o", "sweep.db")
+        calls.clear()
+    done = command(*line.split(), *output.split())
+    assert (done.returncode, len(calls)) == (130, 1), done.stderr

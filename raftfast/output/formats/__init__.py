@@ -24,7 +24,11 @@ def text(report: Report, form: str) -> str:
 
 
 def write(report: Report, form: str) -> None:
-    written = text(report, form)
+    echo(text(report, form), form)
+
+
+def echo(written: str, form: str) -> None:
+    """Write the `text` of a report to stdout."""
     prints.restore()
     if form != "table":
         use_utf8()

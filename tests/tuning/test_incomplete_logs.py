@@ -208,6 +208,34 @@ def test_only_a_long_failure_until_the_end_is_reported(tmp_path, form, failure, 
 
 
 @pytest.mark.parametrize(
+    ("form", "failure", "peer", "contact"),
+    [
+        (ETCD, PROBE, "b2", "peer b2 became active"),
+        (
+            NOMAD,
+            "failed to heartbeat to: peer={}",
+            "b:1",
+            'pipelining replication: "{Voter b b:1}"',
+        ),
+    ],
+)
+@pytest.mark.parametrize("restart_s", [10, 300])
+def test_a_member_that_keeps_crashing_is_named(tmp_path, form, failure, peer, contact, restart_s):
+    def found(*lines):
+        return unreachable(write(tmp_path, form, [*crashing, *lines]))
+
+    message = failure.format(peer)
+    crashing = repeated(message, 1200) + [(at_s, contact) for at_s in range(1, 1200, restart_s)]
+    assert found() == [((peer,), 1200)]
+    assert found((1201, contact)) == [((peer,), 1200)]  # The log ends before the next crash.
+    assert not found((1201, contact), (1260, "snapshot"))
+    assert not found((1201, contact), (1260, message))
+    text = report(raftfast.tune(write(tmp_path, form, [*QUIET[:1], *crashing])))
+    assert f"came back briefly {1200 // restart_s} times, so it may keep crashing" in text
+    assert "before you restart any other" in text and "one by one" not in text
+
+
+@pytest.mark.parametrize(
     ("leader", "peer", "is_reported"),
     [("a1", "b2", True), ("c3", "b2", False), ("a1", "d4", False)],
     ids=["a leader", "a follower", "a learner"],

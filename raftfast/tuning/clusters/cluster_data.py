@@ -152,11 +152,16 @@ class Shutdown:
 
 @dataclass(frozen=True)
 class Unreachable:
-    """A member that the leader could not reach between two Unix times."""
+    """A member that the leader could not reach between two Unix times, but for brief `contacts`."""
 
     member: str
     start_s: float
     end_s: float
+    contacts: int = 0
+
+    @property
+    def keeps_crashing(self) -> bool:
+        return self.contacts >= 2
 
 
 @dataclass(frozen=True)

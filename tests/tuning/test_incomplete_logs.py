@@ -335,3 +335,23 @@ def test_logs_with_one_name_in_several_folders_are_several_members(tmp_path, lay
     (slow,) = [finding for finding in findings(data, None) if finding.kind == "slow syncs"]
     assert len(data.members) == 5
     assert slow.members == (os.path.normpath(layout.removeprefix("pods/").format(4)),)
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_the_leader_changes_of_two_members_are_reported(tmp_path, is_removed):
+    def log(member):
+        voters = "a1 b2 c3" if is_removed else "b2 c3"
+        first = "a1" if is_removed else "c3"
+        return [
+            (0, f"{member} switched to configuration voters=({voters})"),
+            (1, f"raft.node: {member} elected leader {first} at term 2"),
+            *[(3600, f"{member} switched to configuration voters=(b2 c3)")] * is_removed,
+            *[(3600, "removed member a1")] * is_removed,
+            (3601, f"raft.node: {member} lost leader {first} at term 3"),
+            (3601.1, f"raft.node: {member} elected leader b2 at term 3"),
+            (7200, "snapshot"),
+        ]
+
+    text = report(raftfast.tune(write(tmp_path, ETCD, log("b2"), log("c3"))))
+    assert "the leader changed once" in text
+    assert "The cluster has 2 voters, too few to replace a leader that crashes" in text

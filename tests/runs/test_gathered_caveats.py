@@ -64,6 +64,7 @@ BY_CONDITION = {
         },
         {"writes_per_s": 1},
     ),
+    "a disk delays writes": ("nats", {"persist_ms": 5, "writes_per_s": 1}, {"persist_ms": 5}),
     "many messages are lost": ("nomad", {"loss": 0.11}, {"loss": 0.1}),
     "leadership is transferred": ("kafka", event("transfer"), {}),
     "servers have priorities": ("mongodb", PRIORITIES, {}),

@@ -315,3 +315,14 @@ def test_a_failover_of_redis_includes_its_node_timeout():
 def test_a_single_server_does_not_lengthen_its_first_timeout(name):
     start = raftfast.run(name, trials=200, nodes=1, kind="cold-start")
     assert start["election_ms.mean"] == pytest.approx(7500, rel=0.05)
+
+
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize("blocks", [None, "everything"])
+def test_slow_syncs_depose_a_leader_of_nats_only_if_it_syncs_its_writes(blocks):
+    keys = {"persist_ms": {"p50": 2, "p99": 9, "max": 8000}, "writes_per_s": 200, "nodes": 3}
+    if blocks:
+        keys["writes_block"] = blocks
+    result = raftfast.run("nats", 50, crashes_per_month=1, **keys)
+    assert (result.expectation.needless_per_month > 0) == bool(blocks)
+    assert ("sync_interval: always" in " ".join(str(result).split())) != bool(blocks)

@@ -326,3 +326,15 @@ def test_slow_syncs_depose_a_leader_of_nats_only_if_it_syncs_its_writes(blocks):
     result = raftfast.run("nats", 50, crashes_per_month=1, **keys)
     assert (result.expectation.needless_per_month > 0) == bool(blocks)
     assert ("sync_interval: always" in " ".join(str(result).split())) != bool(blocks)
+
+
+def test_a_hanging_disk_of_tikv_has_a_note_on_its_exit():
+    hang = {"do": "disk-stall", "who": "leader", "at_ms": 5000, "for_ms": 600_000}
+    result = raftfast.run("tikv", 2, kind="steady", writes_per_s=10, duration=20_000, event=[hang])
+    assert "raftstore.disk-hang-timeout" in str(result)
+
+
+@pytest.mark.parametrize("name", ["vault", "vault-1.17", "openbao"])
+def test_a_multiplier_of_0_is_refused(name):
+    with pytest.raises(InputError, match="performance_multiplier: value 0: must be a whole number"):
+        Scenario.of(name, performance_multiplier=0)

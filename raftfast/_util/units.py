@@ -3,15 +3,20 @@
 The same parser reads options, scenario files, thresholds, table cells and the durations in logs.
 """
 
+import math
 import re
 import warnings
 from collections.abc import Mapping
 from typing import Any
+lazy from decimal import Decimal
 
 from raftfast.errors import InputError, Notice
 
 MS_MAX = 1e9
 """The longest time that raftfast accepts, in milliseconds (about eleven and a half days)."""
+
+ROUNDING_ERROR = 4e-16
+"""The relative error that a few operations on floats can cause."""
 
 DAY_S = 86_400
 DAY_MS = 1e3 * DAY_S
@@ -137,8 +142,10 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
         notice = f'{number}M is read as {number} minutes; for months, write "{number} months"'
         warnings.warn(notice, Notice, stacklevel=2)
     value = parse_decimal(number) or 0.0
-    # Divide instead of multiplying by a factor such as 0.01, which would add a rounding error.
-    return value * factor if factor >= 1 else value / round(1 / factor)
+    if factor == 1:
+        return value
+    # Multiply the decimal digits, so that 0.7% is rounded only once, and equals 0.007.
+    return float(Decimal(repr(value)) * Decimal(repr(factor)))
 
 
 def with_common_unit(low: str, high: str) -> tuple[str, str]:
@@ -157,13 +164,18 @@ def split_rate(text: str) -> tuple[str, float] | None:
     return (match[1], period_ms) if match and period_ms else None
 
 
+def is_same_number(first: float, second: float) -> bool:
+    """Return whether two numbers differ by at most a rounding error, as 0.7 / 100 and 0.007 do."""
+    return math.isclose(first, second, rel_tol=ROUNDING_ERROR)
+
+
 def int_if_whole(value: Any) -> Any:
     """Convert a float to an int if it is a whole number, and return other values unchanged.
 
     Rounding errors are tolerated, so 16.1 * 1000 becomes 16100.
     """
     if isinstance(value, float) and abs(value) < 2**63:
-        return round(value) if abs(value - round(value)) <= 4e-16 * abs(value) else value
+        return round(value) if abs(value - round(value)) <= ROUNDING_ERROR * abs(value) else value
     return value
 
 

@@ -10,7 +10,15 @@ from typing import Any
 
 from raftfast._util.arguments import caller_origin
 from raftfast._util.error_messages import show
-from raftfast._util.units import COUNTS, FRACTION_UNITS, TIMES_MS, int_if_whole, parse, split
+from raftfast._util.units import (
+    COUNTS,
+    FRACTION_UNITS,
+    ROUNDING_ERROR,
+    TIMES_MS,
+    int_if_whole,
+    parse,
+    split,
+)
 from raftfast.errors import InputError
 from raftfast.scenarios.keys.event_fields import key_shape
 from raftfast.scenarios.keys.range_parts import RANGES
@@ -61,8 +69,11 @@ class Condition:
                 for value in values
             ]
         compare = _ORDERS[self.sign]
+        # A value that differs from the operand by a rounding error counts as equal to it.
+        margin = ROUNDING_ERROR * abs(self.operand)
+        bound = self.operand + margin if self.sign in ("<=", ">") else self.operand - margin
         try:
-            return [value is not None and compare(value, self.operand) for value in values]
+            return [value is not None and compare(value, bound) for value in values]
         except TypeError:
             wrong = next(value for value in values if not isinstance(value, int | float | None))
             problem = f"{self.column} must have numbers, not {show(wrong)}"

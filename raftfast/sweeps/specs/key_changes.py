@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from raftfast._util.error_messages import show
+from raftfast._util.units import is_same_number
 from raftfast._util.wording import common_prefix_length, time
 from raftfast.scenarios.keys.notation import show_value
 from raftfast.scenarios.schema import EVENTS, LINKS
@@ -46,7 +47,7 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
     for key in dict.fromkeys((*first, *other)):
         before = first.get(key, _NOTHING)
         after = other.get(key, _NOTHING)
-        if _NOTHING not in (before, after) and canonical(before) == canonical(after):
+        if _are_same(before, after):
             continue
         if isinstance(before, array):
             before = before.tolist()
@@ -55,9 +56,7 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
         at = None
         are_lists = isinstance(before, list) and isinstance(after, list)
         if key.startswith(SWEPT) and are_lists and len(before) == len(after):
-            at = next(
-                j for j, value in enumerate(before) if canonical(value) != canonical(after[j])
-            )
+            at = next(j for j, value in enumerate(before) if not _are_same(value, after[j]))
             before, after = before[at], after[at]
         value_key = key.rpartition(": ")[2] if at is None else key.removeprefix(SWEPT)
         is_file = _is_file(before) and _is_file(after)
@@ -70,9 +69,25 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
     return changes
 
 
+def _are_same(before: Any, after: Any) -> bool:
+    """Return whether two values are equal, apart from the rounding errors of their numbers."""
+    if _NOTHING in (before, after):
+        return False
+    if canonical(before) == canonical(after):
+        return True
+    if isinstance(before, float) and isinstance(after, float):
+        return is_same_number(before, after)
+    if isinstance(before, Mapping) and isinstance(after, Mapping):
+        has_same_names = before.keys() == after.keys()
+        return has_same_names and all(_are_same(before[name], after[name]) for name in before)
+    if isinstance(before, list | tuple | array) and isinstance(after, list | tuple | array):
+        return len(before) == len(after) and all(map(_are_same, before, after))
+    return False
+
+
 def _differing_fields(before: Any, after: Any, field: str = "") -> list[tuple[str, Any, Any]]:
     """Return the fields in which two tables differ, or the whole values if that says more."""
-    if _NOTHING not in (before, after) and canonical(before) == canonical(after):
+    if _are_same(before, after):
         return []
     old, new = _fields(before), _fields(after)
     found = []

@@ -102,9 +102,14 @@ def rate_or_zero(text: str) -> float:
     if problem := ambiguous(count):
         raise click.BadParameter(f"{text!r} {problem}")
     number = quantity(count, {})
-    # Reject periods shorter than an hour, because "1/m" might mean once a month.
-    if number is None or number < 0 or period_ms < TIMES_MS["hour"]:
+    if number is None or number < 0:
         raise click.BadParameter(f"{text!r} must be a rate, such as 1/month, 2/week or 0.5/day")
+    if re.search(r"\bm$", text.strip(), re.IGNORECASE):
+        problem = f"could be {count}/min or {count}/month; write one of these"
+        raise click.BadParameter(f"{text!r} {problem}")
+    if period_ms < TIMES_MS["hour"]:  # This gives 2/min the same float as 120/hour.
+        number *= TIMES_MS["hour"] / period_ms
+        period_ms = TIMES_MS["hour"]
     return number / (period_ms / DAY_MS)
 
 

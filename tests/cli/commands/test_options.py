@@ -218,7 +218,7 @@ def test_one_strategy_applies_to_every_scenario(passed):
         ("tune a.log --stall-ms 5", "--stalls and --stall-ms must be given together"),
         ("tune --for k3s", "needs logs and metrics"),
         ("tune --demo --crashes 0/day", "--crashes: '0/day' must be a rate"),
-        ("tune --demo --needless 1/m", "--needless: '1/m' must be a rate"),
+        ("tune --demo --needless 1/m", "--needless: '1/m' could be 1/min or 1/month"),
         ("tune --demo --stalls -1/day", "--stalls: '-1/day' must be a rate"),
         ("rank --stalls own --stall-ms 5", "--stalls own cannot be combined with --stall-ms"),
         ("rank -L timeouts.scale=1,2", "timeouts.scale: is what rank chooses"),

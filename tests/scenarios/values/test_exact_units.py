@@ -6,6 +6,7 @@ import pytest
 
 import raftfast
 from raftfast._util.units import FRACTION_UNITS, TIMES_MS, parse
+from raftfast.cli.option_types import rate
 from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -43,3 +44,16 @@ def test_a_baseline_with_a_rounding_error_matches():
     assert command(*check, f"loss={INEXACT[1]}", "--save", "old.json").returncode == 0
     assert command(*check, "loss=0.7%", "--against", "old.json").returncode == 0
     assert "differs from" in command(*check, "loss=0.71%", "--against", "old.json").stderr
+
+
+@pytest.mark.parametrize("text", ["6/min", "6/minute", "6 a minute", "0.1/s", "0.1 per second"])
+def test_a_rate_may_be_given_per_minute_or_second(text):
+    assert rate(text) == rate("360/hour")
+
+
+@pytest.mark.parametrize(
+    "line", ["run --stalls", "compare etcd consul --crashes", "rank --needless"]
+)
+@pytest.mark.parametrize("text", ["2/m", "2 per M"])
+def test_a_rate_per_m_is_ambiguous(line, text):
+    assert "could be 2/min or 2/month" in command(*line.split(), text).stderr

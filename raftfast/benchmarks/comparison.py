@@ -21,15 +21,19 @@ from raftfast.comparisons.verdicts import percent
 from raftfast.errors import InputError
 from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES
 from raftfast.statistics.differences import UNKNOWN, quotient
+from raftfast.statistics.metric import Metric
 from raftfast.statistics.ranks import chance_of_ranks
+from .check.changes import checked_change
+from .check.evaluation import slowdown_threshold
 from .outliers import without_outliers
-from .run_times import FASTER, SAME, SLOWER, UNDECIDED
+from .run_times import FASTER, SLOWER, TOLERANCE, UNDECIDED
 from .runs import (
     MEAN,
     are_runs,
     are_single_means,
     benchmark_change,
     chosen_metrics,
+    default_verdict,
     fails_more_often,
     failure_rate,
     finite,
@@ -63,10 +67,14 @@ def compare_benchmark_files(
         if by_runs:
             parts = [compare_runs(sides, first, band, metrics) for sides in benchmarks]
         else:
-            effective_band = BAND if band is None else band
+            by_tools = all(side.method.tool for sides in benchmarks for side in sides.values())
+            default_band = TOLERANCE if by_tools else BAND
+            effective_band = default_band if band is None else band
             parts = compare_series(
                 benchmarks, first, effective_band, metrics, correction, _failure_words
             )
+            if by_tools and band is None:
+                parts = [_beyond_tolerance(part) for part in parts]
             parts = [with_single_means(part, band) for part in parts]
         return [extended(part, ComparedBenchmarks) for part in parts]
 
@@ -122,10 +130,35 @@ def _time_row(
     after = np.array(values_ms(new, metric))
     p = min(1.0, 2 * chance_of_ranks(before, after), 2 * chance_of_ranks(after, before))
     phrase, slowdown = benchmark_change(old, new, metric, tolerance)
-    if phrase == SAME and is_default and benchmark_change(old, new, metric).verdict != SAME:
-        phrase = UNDECIDED  # Only the wide tolerance for a single value covers this change.
+    if is_default:
+        phrase = default_verdict(old, new, metric, tolerance)
     verdict = _VERDICTS.get(phrase, phrase)
     return _row(metric, finite(slowdown.old.best), finite(slowdown.new.best), p, verdict, phrase)
+
+
+def _beyond_tolerance(compared: Compared) -> Compared:
+    """Leave a clear change of a time undecided, unless it also exceeds the tolerance of `check`."""
+    sides = {side.name: side.measured for side in compared.sides}
+    old = sides[compared.reference]
+
+    def judged(row: Comparison, new: Elections) -> Comparison:
+        if row.verdict not in _VERDICTS.values() or not Metric.of(row.metric).is_time:
+            return row
+        low, high = row.ci95
+        margin = compared.band * (row.reference or 0.0)
+        if (low or 0.0) > margin or (high or 0.0) < -margin:
+            return row
+        # The test of `check` is one-sided, so it needs a little less than the whole interval.
+        if checked_change(old, new, [slowdown_threshold(row.metric, compared.band)]) in _VERDICTS:
+            return row
+        phrase = f"{row.words}, but not clearly beyond the tolerance of {percent(compared.band)}"
+        return replace(row, verdict=UNDECIDED, words=phrase)
+
+    pairs = []
+    for pair in compared.pairs:
+        rows = tuple(judged(row, sides[pair.name]) for row in pair.rows)
+        pairs.append(replace(pair, rows=rows))
+    return replace(compared, pairs=tuple(pairs))
 
 
 def with_single_means(compared: Compared, band: float | None) -> Compared:

@@ -17,10 +17,12 @@ from . import run_times
 from .outliers import outlier_notes
 from .run_times import (
     RUNS,
+    SAME,
     SINGLE_ROUND_TOLERANCE,
     SINGLE_VALUE_TOLERANCE,
     SLOWER,
     TOLERANCE,
+    UNDECIDED,
     RunChange,
 )
 
@@ -55,12 +57,10 @@ def is_benchmark(sides: Iterable[Elections]) -> bool:
 def are_elections(sides: Sequence[Elections]) -> bool:
     """Return whether a benchmark's rounds are random, like elections, rather than times of code.
 
-    Of two files, the baseline decides, so that a disturbed run does not lose its tolerance. Of two
-    folders, one is enough, because a change may add the split votes that make the rounds vary. In a
-    longer history, half of the versions are enough.
+    This chooses the statistic that represents a run. Of two versions, one is enough, because a
+    change may add the split votes that make the rounds vary. In a longer history, half of the
+    versions are enough.
     """
-    if len(sides) > 1 and not are_runs(sides):
-        sides = sides[:-1]  # The last side has the new times.
     return 2 * sum(map(_has_random_rounds, sides)) >= len(sides)
 
 
@@ -77,14 +77,13 @@ def _is_random(run: RunSummary) -> bool:
 
 
 def file_tolerance(sides: Sequence[Elections]) -> float | None:
-    """Return the default tolerance of the mean in single files, or None for that of elections."""
-    if sides[-1].method.count_unit:
-        return TOLERANCE
-    if any(map(has_single_value, sides)):
-        is_pair = all(map(has_single_value, sides))
-        return run_tolerance(sides) if is_pair or are_single_means(sides) else None
-    is_code = all(side.method.tool for side in sides) and not are_elections(sides)
-    return TOLERANCE if is_code else None
+    """Return the default tolerance of the mean in single files, or None for measured elections."""
+    has_times = all(failure_rate(side) < 1 for side in sides)
+    if (has_times and all(side.method.tool for side in sides)) or sides[-1].method.count_unit:
+        return run_tolerance(sides)
+    if all(map(has_single_value, sides)) or are_single_means(sides):
+        return run_tolerance(sides)
+    return None
 
 
 def run_tolerance(sides: Sequence[Elections]) -> float:
@@ -211,6 +210,14 @@ def benchmark_change(
 ) -> RunChange:
     old_runs, new_runs = compared_runs(old, new), compared_runs(new, old)
     return run_times.judge_change(old_runs, new_runs, Metric.of(metric).statistic, tolerance)
+
+
+def default_verdict(old: Elections, new: Elections, metric: str, tolerance: float) -> str:
+    """Return the verdict under a `run_tolerance`, which does not call a visible change the same."""
+    verdict = benchmark_change(old, new, metric, tolerance).verdict
+    if verdict == SAME and benchmark_change(old, new, metric).verdict != SAME:
+        return UNDECIDED  # Only the wide tolerance for a single value covers this change.
+    return verdict
 
 
 def has_slower_median(old: Elections, new: Elections) -> bool:

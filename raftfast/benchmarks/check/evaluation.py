@@ -87,17 +87,17 @@ def _folder_thresholds(
     )
     if not is_replaced and configured.get(available[0]) != ():
         tolerance = run_tolerance(sides)
-        thresholds.insert(0, _slowdown_threshold(available[0], tolerance))
+        thresholds.insert(0, slowdown_threshold(available[0], tolerance))
         # Medians are noisier than minima, so only a clear slowdown of theirs is reported.
         is_code = available[0] == MINIMUM and len(sides) > 1
         if is_code and configured.get(MEDIAN) != () and has_slower_median(sides[0], sides[-1]):
-            thresholds.insert(1, _slowdown_threshold(MEDIAN, tolerance))
+            thresholds.insert(1, slowdown_threshold(MEDIAN, tolerance))
     if CENSORED not in configured and failure_rate(sides[-1]):
         thresholds.append(Threshold(CENSORED, "<= +0", of="change", high=0.0))
     return thresholds
 
 
-def _slowdown_threshold(metric: str, tolerance: float) -> Threshold:
+def slowdown_threshold(metric: str, tolerance: float) -> Threshold:
     return Threshold(metric, f"<= +{tolerance:.0%}", of="ratio", high=tolerance)
 
 
@@ -121,7 +121,7 @@ def _check_single_files(
     defaulted = {threshold.metric for threshold in defaults}
     metric = next((metric for metric in (MEAN, MEDIAN) if metric in defaulted), None)
     if tolerance and metric and not is_replaced:
-        default = _slowdown_threshold(metric, tolerance)
+        default = slowdown_threshold(metric, tolerance)
         (untested if _has_no_test(default, sides) else tested).append(default)
 
     results = evaluate_rounds(name, tested, configured, sides)

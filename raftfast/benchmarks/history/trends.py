@@ -8,14 +8,13 @@ from itertools import pairwise, product
 import numpy as np
 
 from raftfast.benchmarks import runs as benchmark_runs
-from raftfast.benchmarks.check.evaluation import check_benchmark
+from raftfast.benchmarks.check.changes import checked_change
 from raftfast.benchmarks.run_times import FASTER, SAME, SLOWER, TOLERANCE, UNDECIDED, RunTimes
 from raftfast.benchmarks.runs import FAILED, MEAN, MEDIAN, has_few_runs, has_single_value
-from raftfast.checks.evaluation.power import AlarmBudget
 from raftfast.checks.history.measured_steps import ALPHA_BODY
 from raftfast.checks.history.result import HistoryPoint, HistoryStep
 from raftfast.checks.result import NEW, REMOVED
-from raftfast.checks.thresholds import BREACHED, OK, ByMetric, Threshold, limits_slowdown
+from raftfast.checks.thresholds import ByMetric, Threshold, limits_slowdown
 from raftfast.comparisons.elections import CENSORED, Elections
 from raftfast.comparisons.metric_rows import BAND
 from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES
@@ -70,8 +69,12 @@ def slowdown_thresholds(thresholds: ByMetric, metric: str) -> list[Threshold]:
 
 def with_steps(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> BenchmarkTrend:
     """Return the trend with the steps, outliers and drift that its threshold implies."""
-    search = _StepSearch(sides, trend.metric, slowdown_thresholds(thresholds, trend.metric))
     points = trend.course
+    limits = slowdown_thresholds(thresholds, trend.metric)
+    # A long history shows the noise between its versions, which a single value does not.
+    is_long = len(points) >= RUNS_MIN
+    tolerance = TOLERANCE if is_long else benchmark_runs.run_tolerance(list(sides.values()))
+    search = _StepSearch(sides, trend.metric, limits, tolerance)
     kept = search.without_outliers(points)
     steps = search.steps(kept)
     has_jump = replace(trend, steps=steps).main_step is not None
@@ -110,9 +113,11 @@ class _StepSearch:
     sides: Sides
     metric: str
     limits: Sequence[Threshold]
+    tolerance: float  # It applies if there are no limits.
 
     def change(self, old: HistoryPoint, new: HistoryPoint) -> str:
-        return _change(self.sides[old.version], self.sides[new.version], self.metric, self.limits)
+        before, after = self.sides[old.version], self.sides[new.version]
+        return _change(before, after, self.metric, self.limits, self.tolerance)
 
     def has_moved(self, old: HistoryPoint, new: HistoryPoint) -> bool:
         return self.change(old, new) in (SLOWER, FASTER)
@@ -121,7 +126,7 @@ class _StepSearch:
         """Return whether two values differ by more than the threshold, ignoring their noise."""
         low, high = sorted([old.value, new.value])
         margins = [threshold.bounds(low)[1] or 0.0 for threshold in self.limits]
-        return high - low > min(margins, default=TOLERANCE * low)
+        return high - low > min(margins, default=self.tolerance * low)
 
     def without_outliers(self, points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
         """Drop single-run versions that stand out between two similar neighbours."""
@@ -158,23 +163,13 @@ class _StepSearch:
         return steps
 
 
-def _change(old: Elections, new: Elections, metric: str, thresholds: Sequence[Threshold]) -> str:
+def _change(
+    old: Elections, new: Elections, metric: str, thresholds: Sequence[Threshold], tolerance: float
+) -> str:
     """Return the verdict under the metric's thresholds, or under the default tolerance."""
     if not thresholds:
-        return benchmark_runs.benchmark_change(old, new, metric).verdict
-    forward = _statuses(thresholds, old, new)
-    if BREACHED in forward:
-        return SLOWER
-    backward = _statuses(thresholds, new, old)
-    if BREACHED in backward:
-        return FASTER
-    return SAME if forward | backward == {OK} else UNDECIDED
-
-
-def _statuses(thresholds: Sequence[Threshold], old: Elections, new: Elections) -> set[str]:
-    results = check_benchmark("", {thresholds[0].metric: tuple(thresholds)}, [old, new])
-    settled = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
-    return {result.status for result in settled if result.threshold in thresholds}
+        return benchmark_runs.default_verdict(old, new, metric, tolerance)
+    return checked_change(old, new, thresholds)
 
 
 def trend_verdict(trend: BenchmarkTrend, sides: Sides, latest: int, thresholds: ByMetric) -> str:
@@ -196,7 +191,10 @@ def trend_verdict(trend: BenchmarkTrend, sides: Sides, latest: int, thresholds: 
 def _time_verdict(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> str:
     first, last = sides[min(sides)], sides[max(sides)]
     if trend.limit or benchmark_runs.are_runs(sides.values()):
-        return _change(first, last, trend.metric, slowdown_thresholds(thresholds, trend.metric))
+        limits = slowdown_thresholds(thresholds, trend.metric)
+        has_lasting_step = bool(trend.steps) and len(trend.course) >= RUNS_MIN
+        allowed = TOLERANCE if has_lasting_step else benchmark_runs.run_tolerance([first, last])
+        return _change(first, last, trend.metric, limits, allowed)
     tolerance = benchmark_runs.file_tolerance([first, last])
     if tolerance and trend.metric in (MEAN, MEDIAN):
         verdict = benchmark_runs.benchmark_change(first, last, trend.metric, tolerance).verdict

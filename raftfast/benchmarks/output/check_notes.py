@@ -14,7 +14,6 @@ from raftfast.benchmarks.runs import (
     are_elections,
     file_tolerance,
     run_metrics,
-    run_tolerance,
     values_ms,
 )
 from raftfast.checks.result import CheckResult
@@ -101,20 +100,15 @@ def _notes(parts: Sequence[CheckedBenchmark], has_rows: bool) -> Iterator[str]:
 
 
 def _assumption(report: BenchmarkCheck) -> Iterator[str]:
-    """Say which benchmarks the default thresholds take for elections, and which for code."""
+    """Name the default tolerance, and the benchmarks that are taken for elections."""
     if any(map(limits_slowdown, chain(*report.checklist.measured.values()))):
         return
     compared = [part for part in report.benchmarks if part.before]
     timed = [part for part in compared if not part.elections.method.count_unit]
-    elections = [part.series for part in timed if are_elections(part.sides)]
-    has_code = any(
-        (run_tolerance if part.are_runs else file_tolerance)(part.sides) == TOLERANCE
-        for part in timed
-        if part.series not in elections
-    )
+    by_runs = [part for part in timed if part.are_runs]
+    elections = [part.series for part in by_runs if are_elections(part.sides)]
     if elections:
         names = f" of {listed(short_names(elections))}" if len(compared) > 1 else ""
         yield f"The rounds{names} are long and vary, so they are judged as elections."
-    if has_code:
-        rounds = "The other rounds" if elections else "The rounds"
-        yield f"{rounds} are judged as code, with a tolerance of {100 * TOLERANCE:g} %."
+    if any(file_tolerance(part.sides) == TOLERANCE for part in timed):
+        yield f"The default tolerance is {100 * TOLERANCE:g} %; --threshold sets another."

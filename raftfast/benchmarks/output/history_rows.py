@@ -12,13 +12,14 @@ from raftfast.benchmarks.history.result import BenchmarkTrend
 from raftfast.benchmarks.names import few_names, short_names
 from raftfast.benchmarks.origins import short_commit
 from raftfast.benchmarks.run_times import FASTER, SLOWER, TOLERANCE
-from raftfast.benchmarks.runs import FAILED, are_runs
+from raftfast.benchmarks.runs import FAILED, are_runs, run_tolerance
 from raftfast.checks.history.result import HistoryStep, Version
 from raftfast.checks.result import NEW, REMOVED
 from raftfast.output.reports.check.lasting_steps import UNCLEAR_ENDS, lasting_direction
 from raftfast.output.reports.compare.series import MORE_FAILURES
 from raftfast.output.reports.document import Hint, Item
 from raftfast.statistics.metric import Metric
+from raftfast.statistics.steps import RUNS_MIN
 from .table import BenchmarkRow, benchmark_table, verdict_rank, worst_first
 
 _STEPS_WIDTH = 24
@@ -147,7 +148,8 @@ def _method_notes(
     if are_runs(sides) or any(version.is_rerun for version in versions):
         note = f"Each run is represented by its {joined(statistics, 'or')}."
         if not all(trend.limit for trend in trends):
-            note += f" A change must exceed the variation between runs by {100 * TOLERANCE:g} %."
+            tolerance = TOLERANCE if len(versions) >= RUNS_MIN else run_tolerance(sides)
+            note += f" A change must exceed the variation between runs by {100 * tolerance:g} %."
         yield note
     elif len(statistics) == 1:
         yield f"The table shows the {statistics[0]} of each version."

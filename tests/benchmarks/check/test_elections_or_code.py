@@ -1,4 +1,4 @@
-"""The default thresholds of a benchmark depend on whether its rounds are elections or code."""
+"""A benchmark has one tolerance. Whether its rounds are elections only chooses their statistic."""
 
 from pathlib import Path
 
@@ -25,23 +25,47 @@ def check(*arguments, new="new", old="old"):
     return done.returncode, " ".join(done.stdout.split())
 
 
+def compared_verdicts():
+    return {row["verdict"] for row in raftfast.compare("old", "new").rows()}
+
+
 @pytest.mark.parametrize("tool", [pytest_json, autosave, go, hyperfine])
-@pytest.mark.parametrize(
-    ("mean_ms", "spread", "kind"),
-    [(21, 0.051, "elections"), (19, 0.3, "code"), (2000, 0.024, "code"), (0.04, 0.1, "code")],
-)
-def test_only_elections_fail_a_slowdown_of_a_tenth(tool, mean_ms, spread, kind):
-    write_run("old", tool(rounds(mean_ms, spread)))
-    write_run("new", tool(rounds(1.1 * mean_ms, spread)))
+@pytest.mark.parametrize(("mean_ms", "spread"), [(21, 0.051), (19, 0.3), (2000, 0.1), (0.04, 0.1)])
+@pytest.mark.parametrize(("factor", "is_slower"), [(1.1, False), (1.25, True)])
+@pytest.mark.parametrize("name", ["", "/run"], ids=["files", "folders"])
+def test_every_command_allows_the_same_slowdown(tool, mean_ms, spread, factor, is_slower, name):
+    write_run(f"old{name}", tool(rounds(mean_ms, spread)))
+    write_run(f"new{name}", tool(rounds(factor * mean_ms, spread)))
     code, report = check()
-    assert code == (3 if kind == "elections" else 0)
-    assert f"judged as {kind}" in report
+    assert code == (3 if is_slower else 0)
+    assert "tolerance is 15 %" in report
+    assert ("higher" in compared_verdicts()) == is_slower
+    assert (raftfast.history("old", "new").trends[0].verdict == "slower") == is_slower
 
 
-def test_rounds_that_vary_by_just_under_a_twentieth_are_code():
-    write_run("old", hyperfine(rounds(2000, 0.049)))
-    write_run("new", hyperfine(rounds(2200, 0.049)))
-    assert check()[0] == 0
+@pytest.mark.parametrize(("factor", "verdict"), [(1.28, "undecided"), (1.6, "slower")])
+@pytest.mark.parametrize("name", ["", "/run"], ids=["files", "folders"])
+def test_every_command_allows_a_single_mean_to_rise_by_half(factor, verdict, name):
+    for side, time_ns in ("old", 100), ("new", 100 * factor):
+        write_run(f"{side}{name}", f"{NAME}-8 \t1000\t{time_ns:.0f} ns/op\n")
+    is_slower = verdict == "slower"
+    assert check()[0] == (3 if is_slower else 0)
+    assert compared_verdicts() - {"undecided"} == ({"higher"} if is_slower else set())
+    (trend,) = raftfast.history("old", "new").trends
+    assert trend.verdict == verdict
+    assert is_slower or not trend.steps
+
+
+@pytest.mark.parametrize(
+    ("mean_ms", "spread", "are_elections"),
+    [(21, 0.051, True), (19, 0.3, False), (2000, 0.049, False)],
+)
+def test_long_rounds_that_vary_are_represented_by_their_mean(mean_ms, spread, are_elections):
+    for side in ("old", "new"):
+        write_run(f"{side}/run", hyperfine(rounds(mean_ms, spread)))
+    assert ("judged as elections" in check()[1]) == are_elections
+    metric = raftfast.compare("old", "new").rows()[0]["metric"]
+    assert metric == ("election_ms.mean" if are_elections else "election_ms.min")
 
 
 def test_code_fails_beyond_its_tolerance_or_the_users_threshold():
@@ -49,22 +73,16 @@ def test_code_fails_beyond_its_tolerance_or_the_users_threshold():
     write_run("new", pytest_json(rounds(0.0412, 0.1)))
     assert check("--threshold", "mean<=1000")[0] == 0
     code, report = check("--threshold", "mean<=+0%")
-    assert code == 3 and "judged as" not in report
+    assert code == 3 and "default tolerance" not in report
     write_run("new", pytest_json(rounds(0.05, 0.1)))
     assert check()[0] == 3
 
 
-def test_the_baseline_decides_between_two_files():
-    write_run("old", hyperfine(rounds(200, 0.01)))
-    write_run("new", hyperfine(rounds(220, 0.2)))
-    assert check()[0] == 0
-
-
 def test_means_of_several_elections_are_elections():
-    for path, mean_ms in ("old", 200), ("new", 220):
-        means_ms = rounds(mean_ms, 0.02, size=30)[NAME]
+    means_ms = rounds(200, 0.02, size=30)[NAME]
+    for path in ("old/run", "new/run"):
         write_run(path, "".join(f"{NAME}-8 \t20\t{ms * 1e6:.0f} ns/op\n" for ms in means_ms))
-    assert check()[0] == 3
+    assert "judged as elections" in check()[1]
 
 
 @pytest.mark.parametrize(("factor", "expected"), [(2.9, 0), (3.1, 3)])

@@ -1,6 +1,6 @@
 """Formats rates and times in words, such as "3 a day"."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from raftfast._util.units import DAY_MS, MONTH_DAYS
@@ -14,17 +14,30 @@ _PERCENTAGE_FROM = 0.01
 """Time without a leader is written as a percentage once it reaches this fraction of the total."""
 
 
-def rate_text(per_month: float, noun: str = "") -> str:
-    """Format a rate with the unit that gives a convenient number, such as "3 a day"."""
-    return _rate(per_month, noun, _convenient_unit(per_month), "hardly any")
+def rate_text(per_month: float, noun: str = "", beside: Iterable[float] = ()) -> str:
+    """Format a rate with the unit that gives a convenient number, such as "3 a day".
+
+    The rates `beside` it in the same sentence or column get the same unit.
+    """
+    return _rate(per_month, noun, _common_unit([per_month, *beside]), "hardly any")
 
 
 def following_rate_text(per_month: float, previous_per_month: float) -> str:
     """Format the second rate of a sentence, without its unit if the first rate has shown it."""
-    unit = _convenient_unit(per_month)
-    is_previous_shown = previous_per_month >= RARE_RATE
-    is_unit_shown = is_previous_shown and unit == _convenient_unit(previous_per_month)
-    return _rate(per_month, "", unit, "hardly any", shows_unit=not is_unit_shown)
+    unit = _common_unit([per_month, previous_per_month])
+    return _rate(per_month, "", unit, "hardly any", shows_unit=previous_per_month < RARE_RATE)
+
+
+def rates_instead(per_month: float, other_per_month: float, noun: str) -> str:
+    """Return a phrase such as "72 needless elections a day instead of 46"."""
+    first = rate_text(per_month, noun, beside=[other_per_month])
+    return f"{first} instead of {following_rate_text(other_per_month, per_month)}"
+
+
+def _common_unit(rates_per_month: Iterable[float]) -> str:
+    """Return the unit of the lowest rate that is shown as a number."""
+    shown = [per_month for per_month in rates_per_month if per_month >= RARE_RATE]
+    return _convenient_unit(min(shown, default=0.0))
 
 
 def _convenient_unit(per_month: float) -> str:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from raftfast.comparisons.prices import Price
 from raftfast.comparisons.running_rows import MEAN, RATE, TAIL, is_lower
 from raftfast.comparisons.verdicts import percent
-from raftfast.output.reports.rates import following_rate_text, rate_text
+from raftfast.output.reports.rates import rates_instead
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ def _gain(first: Price, other: Price, figure: str) -> str:
 
 def _rates(first: Price, other: Price) -> str:
     own, others = (price.expectation.needless_per_month for price in (first, other))
-    return f"{rate_text(own, 'needless election')} instead of {following_rate_text(others, own)}"
+    return rates_instead(own, others, "needless election")
 
 
 def _spikes(*prices: Price) -> str:

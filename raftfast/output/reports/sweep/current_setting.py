@@ -3,7 +3,7 @@
 import math
 
 from raftfast.comparisons.verdicts import percent, times_as
-from raftfast.output.reports.rates import following_rate_text, rate_text
+from raftfast.output.reports.rates import rate_text, rates_instead
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.statistics.metric import RATE
 from raftfast.sweeps.analysis.decision.cells import is_time
@@ -63,4 +63,4 @@ def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> st
         return ""
     if new < RARE_RATE:
         return f", which has {rate_text(old, 'needless election')}"
-    return f", at {rate_text(new, 'needless election')} instead of {following_rate_text(old, new)}"
+    return f", at {rates_instead(new, old, 'needless election')}"

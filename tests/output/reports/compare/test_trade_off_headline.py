@@ -48,6 +48,10 @@ def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
             "a fails over 67 % sooner than c, with 40 needless elections a month instead of 1.",
         ),
         (
+            [("a", 1000, 1400), ("b", 500, 2191.5)],
+            "b fails over 50 % sooner than a, with 72 needless elections a day instead of 46.",
+        ),
+        (
             [("a", 1000, 3), ("b", 1001, 3, 1200)],
             "With b, the slowest 10 % of failovers end 20 % sooner than with a. The means and the "
             "needless elections do not clearly differ.",
@@ -105,3 +109,10 @@ def test_the_rows_of_three_sides_have_the_verdict_of_the_headline(mean_ms, verdi
     compared = report_with(price("a", 1000, 3), price("b", mean_ms, 3), price("c", 1000, 3))
     assert compared.rows()[0]["verdict"] == verdict
     assert (NO_DIFFERENCE in " ".join(str(compared).split())) == (verdict == "undecided")
+
+
+def test_a_column_of_rates_has_one_unit():
+    prices = price("a", 100, 2191.5), price("b", 200, 1400), price("c", 300, 0.001)
+    text = str(report_with(*prices))
+    assert " 72 a day " in text and " 46 a day " in text and "hardly any" in text
+    assert "an hour" not in text

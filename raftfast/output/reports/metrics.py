@@ -462,17 +462,19 @@ class SideTable:
         return Finding(" ".join([opening, *sentences[:1]]))
 
     def _lead(self, metric: str) -> str:
-        """Return a sentence on the distance from the best side to the best clearly worse one."""
+        """Return a sentence on the best side's lead over the reference, or else the runner-up."""
         column = self.columns[metric]
         order = sorted(range(len(self.names)), key=column.costs.__getitem__)
         worse = [side for side in order if not column.marks[side] and column.costs[side] < math.inf]
         if not worse:
             return ""
+        reference = 0
+        loser = reference if reference in worse else worse[0]
         best = column.values[order[0]]
-        other = column.values[worse[0]]
+        other = column.values[loser]
         if best is None or not other:
             return ""
-        return f" The lead over {self.names[worse[0]]} is {percent(abs(1 - best / other))}."
+        return f" The lead over {self.names[loser]} is {percent(abs(1 - best / other))}."
 
 
 def _column_order(metric: str, main_time: str, compared: Collection[str]) -> tuple[int, ...]:

@@ -18,16 +18,16 @@ class TradeOff:
     band: float
 
     def headline(self) -> str:
-        """Compare the fastest side that nothing beats with the side that tells the most."""
+        """Compare the winner with the reference, or a winning reference with the runner-up."""
+        reference = self.prices[0]
         by_speed = sorted(self.prices, key=lambda price: price.expectation.failover_ms)
         best = next((price for price in by_speed if not price.beaten_by), by_speed[0])
-        by_rate = sorted(self.prices, key=lambda price: price.expectation.needless_per_month)
-        calmer = [price for price in by_rate if self._is_lower(price, best, RATE)]
-        for other in (*calmer, self.prices[0], *by_speed):
-            if finding := self._difference(best, other):
-                return finding
-        for other in by_speed:
-            if finding := self._tail_difference(best, other) or self._tail_difference(other, best):
+        # If those two do not clearly differ, take the first pair that does.
+        pairs = [(best, reference)]
+        pairs += [(first, other) for first in (reference, best) for other in by_speed]
+        for first, other in pairs:
+            tail = self._tail_difference(first, other) or self._tail_difference(other, first)
+            if finding := self._difference(first, other) or tail:
                 return finding
         return "No difference was found in the failovers or in the needless elections."
 

@@ -1,5 +1,6 @@
 """The headline of running clusters names only tested differences, with their sizes."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -45,7 +46,17 @@ def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
         ),
         (
             [("a", 100, 40, 1500, True), ("b", 200, 5, 1500, True), ("c", 300, 1)],
-            "a fails over 67 % sooner than c, with 40 needless elections a month instead of 1.",
+            "a fails over 50 % sooner than b, with 40 needless elections a month instead of 5.0, "
+            "apart from latency spikes.",
+        ),
+        (
+            [("uniform", 168, 19), ("lazy", 203, 15), ("rotating", 139, 22)],
+            "rotating fails over 17 % sooner than uniform, with 22 needless elections a month "
+            "instead of 19.",
+        ),
+        (
+            [("a", 100, 5), ("b", 99, 5), ("c", 200, 5)],
+            "a fails over 50 % sooner than c, and the needless elections do not clearly differ.",
         ),
         (
             [("a", 1000, 1400), ("b", 500, 2191.5)],
@@ -116,3 +127,20 @@ def test_a_column_of_rates_has_one_unit():
     text = str(report_with(*prices))
     assert " 72 a day " in text and " 46 a day " in text and "hardly any" in text
     assert "an hour" not in text
+
+
+@pytest.mark.usefixtures("rough_rates")
+@pytest.mark.parametrize(("reference", "other"), [("slow", "slow"), ("fast", "middle")])
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"crashes_per_month": 1}, {"stalls": (1, (50, 600))}],
+    ids=["trials", "crashes", "stalls"],
+)
+def test_every_headline_names_the_reference_or_the_runner_up(options, reference, other):
+    ranges = {"election_ms": [[200, 400], [150, 300], [300, 600]]}
+    names = ["middle", "fast", "slow"]
+    compared = raftfast.compare(
+        "paper", vary=ranges, names=names, reference=reference, trials=300, **options
+    )
+    headline = " ".join(str(compared).split("\n\n")[1].split())
+    assert re.search(rf"\bfast .*(lead over|compared with|sooner than) {other}\b", headline)

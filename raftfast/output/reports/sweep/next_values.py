@@ -9,7 +9,6 @@ configuration lies there, and permitted values beyond it may do better.
 
 from contextlib import suppress
 from functools import cached_property
-from itertools import islice
 
 from raftfast._util.arguments import spelled
 from raftfast._util.wording import joined
@@ -19,7 +18,7 @@ from raftfast.sweeps.analysis.decision.regret import ADVISED_GAIN
 from raftfast.sweeps.analysis.next_sweep import (
     Gap,
     Rejected,
-    find_gap,
+    gap_between_failures,
     is_between_failures,
     lacks_stability,
     limiting_lease,
@@ -95,10 +94,8 @@ class NextValues:
         if self.refinement:
             return self.refinement.gaps
         if is_between_failures(self.recommendation):
-            closest = int(self.recommendation.decision.order[0])
-            unstable = sorted(self.recommendation.unstable)
-            gaps = (find_gap(self.recommendation, closest, row) for row in unstable)
-            return list(islice(filter(None, gaps), 1))
+            gap = gap_between_failures(self.recommendation)
+            return [gap] if gap else []
         if self.recommendation.is_default:  # --refine has found no value that could win.
             return []
         return [self.rejected.gap] if self.rejected and self.rejected.gap else []

@@ -29,7 +29,8 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y golang-go golang-etcd-server-dev
       - run: python -m validation.twins etcd --first 2000 --scripts 30
       - run: RAFTFAST_SANITIZE=1 python setup.py -q build_ext --inplace
+      # pytest's default capture would swallow the sanitizer's report, and so would its workers.
       - run: >
           LD_PRELOAD="$(gcc -print-file-name=libasan.so) $(gcc -print-file-name=libubsan.so)"
           PYTHONMALLOC=malloc ASAN_OPTIONS=detect_leaks=0 UBSAN_OPTIONS=halt_on_error=1
-          pytest -n "$(nproc)" tests/core/sanitized.py
+          pytest -n 0 --capture=sys tests/core/sanitized.py

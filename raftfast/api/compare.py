@@ -61,8 +61,9 @@ from raftfast.errors import InputError, Notice
 from raftfast.runs.api import run
 from raftfast.runs.capacity import check_memory
 from raftfast.runs.inapplicable_metrics import warn_of_inapplicable_metrics
+from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.own_faults import choose_faults, require_own_stalls
-from raftfast.runs.long_run.stalls import Stalls, check_crashes, stall_events
+from raftfast.runs.long_run.stalls import Stalls
 from raftfast.runs.problem_rules import Subject
 from raftfast.runs.problems import warn_after_trials
 from raftfast.runs.result import Result
@@ -109,8 +110,7 @@ class _Request(NamedTuple):
 
     criteria: _Criteria
     sampling: _Sampling
-    stalls: Stalls | Literal["own"] | None
-    crashes_per_month: float | None
+    faults: Faults
     jobs: int | None
     has_names: bool
 
@@ -297,19 +297,10 @@ def compare(
             if until is None:
                 warn_unused("needs --until decided", max_trials=max_trials)
             # Report a mistake now, rather than after all the trials.
-            _check_faults(inputs, stalls, crashes_per_month)
-            request = _Request(criteria, sampling, stalls, crashes_per_month, jobs, bool(names))
+            faults = Faults.given(stalls, crashes_per_month)
+            require_own_stalls(map(to_scenario, inputs.simulated.values()), faults)
+            request = _Request(criteria, sampling, faults, jobs, bool(names))
             return _compare_variants(inputs, request, progress)
-
-
-def _check_faults(
-    inputs: Inputs, stalls: Stalls | Literal["own"] | None, crashes_per_month: float | None
-) -> None:
-    check_crashes(crashes_per_month)
-    if stalls == "own":
-        require_own_stalls([to_scenario(side) for side in inputs.simulated.values()])
-    elif stalls is not None:
-        stall_events(stalls)
 
 
 def _ignore_progress(done: int, total: int) -> None:
@@ -442,7 +433,7 @@ def _with_clusters(compared: Compared, request: _Request, progress: Progress) ->
         for side in compared.sides
         if side.result
     }
-    faults = choose_faults(scenarios.values(), request.stalls, request.crashes_per_month)
+    faults = choose_faults(scenarios.values(), request.faults)
     if faults is None:
         return compared
     return with_running_clusters(compared, scenarios, faults, request.jobs, progress)

@@ -8,7 +8,8 @@ from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
-from raftfast.runs.long_run.own_faults import Faults, common_crashes, has_stalls
+from raftfast.runs.long_run.faults import Faults
+from raftfast.runs.long_run.own_faults import has_stalls
 from raftfast.runs.long_run.precision import EXACT, ROUGH
 from raftfast.scenarios.scenario import Scenario
 from .prices import measure_clusters, to_prices
@@ -24,11 +25,11 @@ _SIZE_FACTOR_MAX = 25
 
 def _sample_size(faults: Faults, trials: int) -> int:
     """Return the number of crashes of each side. A default sample grows with the trials."""
-    if not faults.is_default:
+    if faults.is_requested:
         return precisions.DEFAULT.size
     crash_per_trial = min(trials, _FEW_TRIALS) / EXACT
     size_factor = min(max(crash_per_trial, trials / _USUAL_TRIALS), _SIZE_FACTOR_MAX)
-    if faults.stalls == "own":
+    if faults.pauses is None:
         size_factor = max(size_factor, 1.0)  # Rare stalls need a whole sample.
     return max(round(size_factor * precisions.DEFAULT.size), ROUGH)
 
@@ -73,17 +74,15 @@ def with_prices(
     stalling = [name for name in scenarios if has_stalls(scenarios[name])]
     without_stalls = []
     unbeatable = []
-    if faults.stalls == "own" and 0 < len(stalling) < len(scenarios):
+    if faults.pauses is None and 0 < len(stalling) < len(scenarios):
         without_stalls = [name for name in scenarios if name not in stalling]
         unbeatable = stalling  # A side without stalls would beat them unfairly.
-    crashes_per_month = faults.crashes_per_month
-    if crashes_per_month is None:
-        crashes_per_month = common_crashes(scenarios.values())
     return replace(
         compared,
         prices=to_prices(clusters, unbeatable),
         stalls=faults.stalls,
-        crashes_per_month=crashes_per_month,
+        crashes_per_month=faults.crashes_per_month,
+        _faults=faults,
         _priced_scenarios=scenarios,
         _trials_lead=not faults.leads,
         _open_runs={name: run for name in clusters if (run := clusters[name].evidence.open_run)},

@@ -7,7 +7,7 @@ differ widely, so a worker stops when its time is up, and hands the rest of its 
 import math
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import ExitStack
 from functools import partial
@@ -17,6 +17,7 @@ from raftfast._util import cores, processes
 from raftfast._util.interrupts import POLL_S, Background
 from raftfast._util.type_aliases import Progress
 from raftfast.errors import RunError
+from raftfast.runs.long_run.faults import Faults
 from .executors import Dask, Executor, strategy_calls
 from .point_judge import PointJudge, Stage
 from .specs.spec import Spec
@@ -67,9 +68,9 @@ def _run(judge: PointJudge, batch: Sequence[Task], batch_s: float) -> list[Any]:
 
 
 def _run_remotely(
-    options: Mapping[str, Any] | None, batch_s: float, spec: Spec, batch: Sequence[Task]
+    faults: Faults | None, batch_s: float, spec: Spec, batch: Sequence[Task]
 ) -> list[Any]:
-    return _run(PointJudge(spec, options), batch, batch_s)
+    return _run(PointJudge(spec, faults), batch, batch_s)
 
 
 class ClusterRuns(ExitStack):
@@ -150,7 +151,7 @@ class ClusterRuns(ExitStack):
 
     def _choose_workers(self) -> None:
         if self._dask:
-            remote_work = partial(_run_remotely, self._judge.options, self._batch_s)
+            remote_work = partial(_run_remotely, self._judge.faults, self._batch_s)
             self._submit = partial(self._dask.submit_batch, remote_work)
             self._running_max = 2 * self._dask.workers + 1  # Workers may join or leave at any time.
         elif self._may_start_workers and time.monotonic() >= self._workers_due:

@@ -1,6 +1,6 @@
 """Asks the judge of running clusters about single points of a sweep. Workers run these methods."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any
 
@@ -14,12 +14,13 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
+from raftfast.runs.long_run.faults import OWN, Faults
 from raftfast.runs.long_run.hazards import has_spikes
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.rate import MonthlyRate
 from raftfast.runs.long_run.stall_tolerance import tolerated_stall_ms
-from raftfast.runs.long_run.stalls import assumed_stalls, faultless_with_stalls
+from raftfast.runs.long_run.stalls import assumed_stalls
 from raftfast.runs.margins import margin_ms
 from raftfast.runs.problem_rules import Depth
 from raftfast.runs.problems import assess
@@ -30,7 +31,7 @@ from raftfast.scenarios.systems.problems import Severity
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.variations.shared_faults import without_fault
 from .specs.spec import Spec
-from .stalling_clusters import point_crashes, seeded_scenario, stored_stalls
+from .stalling_clusters import seeded_scenario
 from .storage.meta_table import STALL_METRICS, StallRecord
 from .storage.stall_columns import allows_rough
 from .subjects import point_subject
@@ -64,17 +65,17 @@ EXPORTED_SHARES = {Stage.ROUGH: 1 / 8, Stage.PRECISE: 1.0}
 
 
 class PointJudge:
-    """Measures the points of `spec`, with the stall `options` that its results file stores.
+    """Measures the points of `spec`, with the `faults` that its results file stores.
 
     Attributes:
-        has_stalls: Whether the options have stalls. Otherwise, the leader is assumed to pause for
+        has_stalls: Whether the faults have stalls. Otherwise, the leader is assumed to pause for
             one heartbeat interval a day.
     """
 
-    def __init__(self, spec: Spec, options: Mapping[str, Any] | None) -> None:
+    def __init__(self, spec: Spec, faults: Faults | None) -> None:
         self.spec = spec
-        self.options = options
-        self.has_stalls = options is not None and options["per_day"] != 0
+        self.faults = faults
+        self.has_stalls = faults is not None and (faults.pauses is None or faults.has_pauses)
 
     @property
     def exported_stage(self) -> Stage:
@@ -146,12 +147,12 @@ class PointJudge:
         return [float(times_ms.mean()), float(times_ms.std() / times_ms.size**0.5)]
 
     def _running(self, scenario: Scenario) -> Scenario:
-        if self.options is None:
+        if self.faults is None:
             return _as_started(scenario)
-        return faultless_with_stalls(scenario, stored_stalls(self.options))
+        return self.faults.cluster(scenario)
 
     def _measure(self, scenario: Scenario, stage: Stage, limit: float, share: float) -> Evidence:
-        crashes = point_crashes(self.options, scenario)
+        crashes = (self.faults or OWN).crashes_of(scenario)
         cluster = self._running(scenario)
         precision = self._precision(cluster, stage)
         if self.has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):

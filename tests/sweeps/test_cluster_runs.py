@@ -87,7 +87,7 @@ def test_each_worker_of_dask_gets_several_batches(monkeypatch, workers, size):
 
     monkeypatch.setattr(Dask, "workers", workers)
     monkeypatch.setattr(Dask, "submit_batch", submit_batch)
-    with ClusterRuns.of_sweep(SimpleNamespace(options=None), Dask.__new__(Dask), 2000) as runs:
+    with ClusterRuns.of_sweep(SimpleNamespace(faults=None), Dask.__new__(Dask), 2000) as runs:
         assert runs.results(tasks(*range(2000))) == list(range(2000))
     assert len(batches[0]) == size
 
@@ -103,6 +103,6 @@ def test_a_task_that_dask_has_lost_names_its_point(monkeypatch, is_cancelled):
     monkeypatch.setattr(Dask, "workers", 1)
     monkeypatch.setattr(Dask, "submit_batch", lambda *_: future)
     monkeypatch.setattr(Dask, "died", lambda _, error: isinstance(error, CancelledError))
-    runs = ClusterRuns.of_sweep(SimpleNamespace(options=None), Dask.__new__(Dask), 1)
+    runs = ClusterRuns.of_sweep(SimpleNamespace(faults=None), Dask.__new__(Dask), 1)
     with runs, pytest.raises(RunError, match=r"^point 7: Dask lost its task; run the same"):
         runs.results(tasks(7))

@@ -24,9 +24,10 @@ from raftfast.checks.thresholds import (
 from raftfast.comparisons.running_rows import Figure, change_interval
 from raftfast.runs.long_run import evidence as evidences
 from raftfast.runs.long_run.causes import find_causes
+from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.precision import EXACT
-from raftfast.runs.long_run.stalls import MONTH_MS, faultless_with_stalls, scenario_stall_rates
+from raftfast.runs.long_run.stalls import MONTH_MS, scenario_stall_rates
 from raftfast.scenarios.scenario import Scenario
 from .own_cluster import OTHER_FAULTS, OwnCluster, guarded_metrics, quiet_search
 
@@ -154,6 +155,6 @@ def _with_cause(result: CheckResult, scenario: Scenario) -> CheckResult:
     if estimate <= bound or result.value is None:
         return result
     limit = NEEDLESS_MAX if result.reference is not None else bound
-    cluster = faultless_with_stalls(scenario, "own")
+    cluster = OWN.cluster(scenario)
     causes = find_causes(cluster, scenario_stall_rates(cluster), result.value, limit)
     return replace(result, _cause=causes.clause())

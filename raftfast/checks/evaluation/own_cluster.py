@@ -12,17 +12,13 @@ from raftfast.checks.baselines.record import ClusterRecord
 from raftfast.checks.thresholds import NEEDLESS, Threshold
 from raftfast.errors import NoLeaderError, RaftfastError, RunError
 from raftfast.runs.long_run.evidence import Effort, Evidence
+from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.hazards import SPIKES
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.own_faults import (
-    choose_faults,
-    has_other_faults,
-    scenario_crashes,
-    times_crash,
-)
+from raftfast.runs.long_run.own_faults import choose_faults, has_other_faults, times_crash
 from raftfast.runs.long_run.precision import ROUGH, VERDICT
 from raftfast.runs.long_run.rate import ConfirmingRun
-from raftfast.runs.long_run.stalls import faultless_with_stalls, has_slow_writes
+from raftfast.runs.long_run.stalls import has_slow_writes
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
@@ -98,8 +94,7 @@ def own_judge(scenario: Scenario) -> ClusterJudge:
     """Return the judge of a scenario with its own stalls and crashes, or raise RunError."""
     if has_other_faults(scenario):
         raise RunError(OTHER_FAULTS)
-    cluster = faultless_with_stalls(scenario, "own")
-    return ClusterJudge(cluster, scenario_crashes(scenario), VERDICT)
+    return ClusterJudge(OWN.cluster(scenario), OWN.crashes_of(scenario), VERDICT)
 
 
 def settled_rate(

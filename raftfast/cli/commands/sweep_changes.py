@@ -1,8 +1,7 @@
 """Suggests a new sweep to a user who tries to change the keys of a stored sweep."""
 
 import os
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from raftfast._util.command_lines import command_line
 from raftfast._util.printable import as_argument
@@ -10,6 +9,7 @@ from raftfast._util.saving import unused_name
 from raftfast._util.units import ambiguous, int_if_whole
 from raftfast.cli.invocation import is_given, repeat
 from raftfast.output.reports.descriptions import with_option
+from raftfast.runs.long_run.faults import Faults
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.strategies.named_strategies import without_hash
 from raftfast.scenarios.systems.settings import whole_key
@@ -25,7 +25,7 @@ def new_sweep_advice(
     with SweepResult.open(path) as stored:
         parts = stored.spec.parts
         has_samples = stored.has_samples
-        stalls = stored.stall_options
+        faults = stored.faults
     if not _is_command_known(parts):
         return "repeat the original sweep with your changes and another -o file"
 
@@ -40,7 +40,7 @@ def new_sweep_advice(
         words.append(as_argument(parts.base.source))
     words += _unchanged_keys(parts, varied_keys, stated_keys)
     words += repeat()[3:]  # The first words are `raftfast sweep PATH`.
-    options = _stored_options(parts, changed_keys) | _stall_options(stalls)
+    options = _stored_options(parts, changed_keys) | _stall_options(faults)
     for option, value in options.items():
         if value is not None and option not in words:
             words += [option, str(value)]
@@ -88,16 +88,17 @@ def _stored_options(parts: SpecParts, changed_keys: set[str]) -> dict[str, objec
     return options
 
 
-def _stall_options(stalls: Mapping[str, Any] | None) -> dict[str, object]:
-    if stalls is None:
+def _stall_options(faults: Faults | None) -> dict[str, object]:
+    if faults is None:
         return {}
+    pauses = faults.pauses
     options: dict[str, object] = {}
-    if not stalls.get("is_default"):
-        options["--stalls"] = _rate(stalls["per_day"], "day") if stalls["for_ms"] else "own"
-    if stalls["per_day"] and not is_given("stalls"):
-        options["--stall-ms"] = as_typed("stall_ms", stalls["for_ms"])
-    if not stalls.get("has_own_crashes", stalls["crashes"] == 1):
-        options["--crashes"] = _rate(stalls["crashes"], "month")
+    if faults.are_stalls_given:
+        options["--stalls"] = _rate(pauses.per_day, "day") if pauses else "own"
+    if pauses and pauses.per_day and not is_given("stalls"):
+        options["--stall-ms"] = as_typed("stall_ms", pauses.for_ms)
+    if faults.are_crashes_given and faults.crashes_per_month is not None:
+        options["--crashes"] = _rate(faults.crashes_per_month, "month")
     return options
 
 

@@ -17,10 +17,10 @@ from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
 from raftfast.runs.long_run.evidence import LEADERLESS_MAX
 from raftfast.runs.long_run.expectation import Expectation, interval_fields
-from raftfast.runs.long_run.own_faults import Faults, choose_faults
+from raftfast.runs.long_run.faults import Faults
+from raftfast.runs.long_run.own_faults import choose_faults
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
-from raftfast.sweeps.stalling_clusters import stored_crashes, stored_stalls
 from raftfast.sweeps.storage.stall_columns import lacks_code
 lazy from raftfast.sweeps.results import SweepResult
 
@@ -123,10 +123,10 @@ def _is_comparable(clusters: Collection[RunningCluster]) -> bool:
 
 
 def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None:
-    stored = result.stall_options
-    if stored is None:
+    if result.faults is None:
         return choose_faults(scenarios)
-    return Faults(stored_stalls(stored), stored_crashes(stored), is_default=True)
+    # The comparison has not asked for these clusters, so a failed one must not end it.
+    return replace_fields(result.faults, are_stalls_given=False, are_crashes_given=False)
 
 
 def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 lazy from raftfast.runs.long_run.causes import find_causes
 lazy from raftfast.runs.long_run.cluster import RunningCluster
-lazy from raftfast.runs.long_run.stalls import faultless_with_stalls, scenario_stall_rates
+lazy from raftfast.runs.long_run.stalls import scenario_stall_rates
 lazy from raftfast.scenarios.scenario import Scenario
 from .rates import rate_text
 lazy from .causes import cause_sentence
@@ -24,7 +24,7 @@ def single_rate(scenario: Scenario, running: RunningCluster) -> AddedRate:
     """State the rate of one run, with its cause and with what its confirming run left open."""
     per_month = running.evidence.rate.value
     rate = rate_text(per_month, "needless election")
-    cluster = faultless_with_stalls(scenario, running.faults.stalls)
+    cluster = running.faults.cluster(scenario)
     causes = find_causes(cluster, scenario_stall_rates(cluster), per_month)
     details = [*cause_sentence(causes, "", [cluster]), *run_caveats(running.evidence.open_run)]
     if per_month > NEEDLESS_MAX:

@@ -13,7 +13,7 @@ from raftfast.errors import RaftfastError
 from raftfast.scenarios.scenario import Scenario
 from .cluster import measure_cluster
 from .confirming_run import FIRST_HEARTBEATS, GROWTH, SteadyTrials
-from .own_faults import Faults
+from .faults import Faults
 from .stalls import has_slow_writes
 
 _CHANGE_MAX = 0.1
@@ -67,7 +67,7 @@ def _needs_writes(cluster: Scenario, crashes_per_month: float) -> bool:
     stalls_disks = any(event.do == "disk-stall" for event in cluster.scenario.event)
     if stalls_disks or has_slow_writes(cluster):
         return True
-    faults = Faults("own", crashes_per_month)
+    faults = Faults.given("own", crashes_per_month)
     try:
         kept = measure_cluster(cluster, faults).expectation
         idle = cluster.replace(writes_per_s=0)

@@ -182,7 +182,7 @@ def _lacks_long_run(result: SweepColumns, points: Ints) -> Bools:
     """
     spec = result.spec
     lacks = np.zeros(points.shape, dtype=bool)
-    is_needed = len(points) > 1 or result.stall_options is not None
+    is_needed = len(points) > 1 or result.faults is not None
     # Only the failure detector "aten" can be unmeasurable. Rule it out first, because reading all
     # timeouts would take seconds in a large sweep. BASE_KEYS select a preset or a file, which may
     # set the detector too.
@@ -261,12 +261,12 @@ def _time_floors_ms(spec: Spec, points: Ints, states: Ints, times_ms: Estimates)
 
 
 def default_metric(result: SweepColumns) -> str:
-    stalls = result.stall_options
-    if stalls is None:
+    faults = result.faults
+    if faults is None:
         return default_sort_column(result)
     # The stall metrics ignore faults. Trials of a fixed duration suggest fault events, unless the
-    # scenario's events are the stalls themselves, in which case no stall lengths are stored.
-    are_events_the_stalls = stalls["for_ms"] is None
+    # scenario's events are the stalls themselves.
+    are_events_the_stalls = faults.pauses is None
     has_fixed_duration = result.main_time == "unavailable_ms"
     has_events = has_fixed_duration and not are_events_the_stalls
     # The key "under" selects a built-in fault, such as rolling-restart. The clients' writes are no

@@ -15,7 +15,7 @@ from raftfast import engine
 from raftfast.scenarios.strategies.named_strategies import is_code, timeouts_strategy_name
 from raftfast.sweeps.specs.spec import Spec
 lazy from raftfast.runs.long_run.hazards import has_spikes
-from .meta_table import STALL_COLUMNS, StallRecord, are_requested
+from .meta_table import STALL_COLUMNS, StallRecord
 from .store import Store
 
 _ROUGH_TRIALS_MAX = 10_000  # More trials than the default ask for precision.
@@ -63,7 +63,7 @@ class StallColumns:
     """Reads the stall metrics of a results file, and has the missing ones measured.
 
     Attributes:
-        options: The stalls and crashes, or None if the trials judge the sweep.
+        faults: The stalls and crashes, or None if the trials judge the sweep.
     """
 
     def __init__(self, store: Store, codes: Mapping[str, Any], measure: Measure) -> None:
@@ -71,8 +71,8 @@ class StallColumns:
         self._codes = codes
         self._measure = measure
         self._stored = _Stored(None, {}, {})
-        store.meta.note_stalls()
-        self.options = store.meta.stalls()
+        store.meta.note_faults()
+        self.faults = store.meta.faults()
 
     @cached_property
     def spec(self) -> Spec:
@@ -81,7 +81,7 @@ class StallColumns:
     @cached_property
     def is_stored_only(self) -> bool:
         """Whether the sweep itself had to measure all points."""
-        return bool(self.options) and (self._store.meta.is_outdated() or has_code(self.spec))
+        return bool(self.faults) and (self._store.meta.is_outdated() or has_code(self.spec))
 
     @cached_property
     def is_final(self) -> bool:
@@ -95,9 +95,9 @@ class StallColumns:
     @cached_property
     def are_exported(self) -> bool:
         """Whether an export has these columns even if the user does not name them."""
-        if self.options is None:
+        if self.faults is None:
             return False
-        if are_requested(self.options) or self.is_stored_only:
+        if self.faults.is_requested or self.is_stored_only:
             return True
         # Count all points, because the result must not depend on what earlier queries have stored.
         has_writes = any(kind.scenario.writes_per_s for kind in self.spec.kinds)

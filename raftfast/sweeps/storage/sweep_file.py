@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import Any
 
 from raftfast.errors import InputError
+from raftfast.runs.long_run.faults import Faults
 from raftfast.sweeps.part import Part
 from .store import Store
 
@@ -51,13 +51,13 @@ class SweepFile:
         return self._store.trial_s()
 
     @property
-    def stall_options(self) -> dict[str, Any] | None:
-        """The stalls and crashes as they are stored, or None without stall metrics."""
-        return self._store.meta.stalls()
+    def faults(self) -> Faults | None:
+        """The stalls and crashes of the stall metrics, or None if the sweep has none."""
+        return self._store.meta.faults()
 
-    def has_stall_options(self, options: Mapping[str, Any] | None) -> bool:
-        """Return whether these options describe the same stalls and crashes as the stored ones."""
-        return self._store.meta.has_stalls(options)
+    def has_faults(self, faults: Faults | None) -> bool:
+        """Return whether these are the same stalls and crashes as the stored ones."""
+        return self._store.meta.has_faults(faults)
 
     def keep_precise_stall_metrics(self, values_by_point: Mapping[int, Sequence[float]]) -> None:
         """Store the values that replace rough ones in the rows, if the file can be written."""

@@ -78,5 +78,5 @@ def test_new_stalls_keep_the_stored_crashes_and_stay_with_their_file():
     sweep(f"paper -L nodes=3 -n 3 {STALLS} --crashes 3/month -o a.db").check_returncode()
     for line in "a.db --stalls 1/day --stall-ms 50..400 -o b.db", "a.db -n 4 -o b.db":
         sweep(line).check_returncode()
-        stalls = stored("b.db")[0]["stalls"]
-        assert (stalls["per_day"], stalls["crashes"]) == (1, 3)
+        with SweepResult.open("b.db") as result:
+            assert (result.faults.pauses.per_day, result.faults.crashes_per_month) == (1, 3)

@@ -10,7 +10,7 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.runs.long_run.stalls import faultless_with_stalls
+from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import schema
 from raftfast.scenarios.diagnostics.running_cluster import failover_notes
@@ -199,7 +199,7 @@ def test_a_running_cluster_fails_over_like_repeated_crashes(key, base, value, tm
     unchanged = Scenario.of("paper").layered(base, source=None, folder=tmp_path)
     scenario = unchanged.layered({key: value}, source=None, folder=tmp_path)
     plain_ms, plain_margin_ms = repeated_crashes(scenario)
-    running = LongTrials(faultless_with_stalls(scenario, (0, 0)), []).expectation(480)
+    running = LongTrials(Faults.given((0, 0)).cluster(scenario), []).expectation(480)
     running_margin_ms = running.failover_ms_ci95_high - running.failover_ms
     tolerance_ms = math.hypot(plain_margin_ms, running_margin_ms) + 0.02 * plain_ms
     assert abs(running.failover_ms - plain_ms) < tolerance_ms

@@ -77,10 +77,10 @@ def rows(path):
 def forget_lengths(path):
     """Store the stalls as releases before 0.16.0 did."""
     with closing(sqlite3.connect(path)) as db, db:
-        (text,) = db.execute("SELECT value FROM meta WHERE key = 'stalls'").fetchone()
-        stalls = json.loads(text)
-        del stalls["lengths"]
-        text = json.dumps(stalls)
+        query = "DELETE FROM meta WHERE key GLOB 'faults*' RETURNING value"
+        faults = json.loads(db.execute(query).fetchall()[0][0])
+        stalls = {name: faults["pauses"][name] for name in ("per_day", "for_ms")}
+        text = json.dumps(stalls | {"crashes": faults["crashes_per_month"]})
         row = ("stalls", text, text_checksum("stalls", text))
         db.execute("REPLACE INTO meta VALUES (?, ?, ?)", row)
 

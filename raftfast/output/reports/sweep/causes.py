@@ -12,7 +12,7 @@ from raftfast.scenarios.variations.shared_faults import without_fault
 from raftfast.sweeps.analysis.decision.problems import sampled_points
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
-from raftfast.sweeps.stalling_clusters import stalling_scenario
+from raftfast.sweeps.stalling_clusters import seeded_scenario
 from .configuration_names import ConfigurationNames
 
 
@@ -27,7 +27,7 @@ class SweepCauses:
                 break
         self._where = f" with {names.configuration(row)}" if recommendation.has_choice else ""
         self._disks = []
-        if recommendation.stalls is not None or recommendation.stable is not None:
+        if recommendation.faults is not None or recommendation.stable is not None:
             # A stated max explains a rejection well enough, whereas an extrapolation does not.
             faster = _assumed_disks(recommendation, rows[0])
             self._disks = [cluster for cluster in faster if is_unbounded(cluster.node.persist_ms)]
@@ -67,12 +67,14 @@ def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     if not per_month > 0:  # The rate is nan if the point has no result.
         return Causes()
     point = int(recommendation.points[row, column])
-    if recommendation.stalls is None:
+    if recommendation.faults is None:
         cluster = without_fault(recommendation._runnable.scenario(point))
         stalls = assumed_stalls(cluster)
     else:
         try:
-            cluster = stalling_scenario(recommendation.stalls, recommendation._runnable, point)
+            cluster = recommendation.faults.cluster(
+                seeded_scenario(recommendation._runnable, point)
+            )
         except InputError:  # Older results hold only the name of a file with the stalls' lengths.
             return Causes(names=())
         stalls = scenario_stall_rates(cluster)

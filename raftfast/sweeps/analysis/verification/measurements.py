@@ -56,8 +56,8 @@ class Measurements:
         self._file = file
         self._stalls = stalls
         self._jobs = jobs
-        self.judge = PointJudge(spec, stalls.options)
-        self._equal = EqualClusters(self.judge.spec, self._stalls.options)
+        self.judge = PointJudge(spec, stalls.faults)
+        self._equal = EqualClusters(self.judge.spec, self._stalls.faults)
         self._runs: ClusterRuns | None = None
 
     @contextmanager
@@ -172,9 +172,9 @@ class Measurements:
     def _origin(self) -> list[str]:
         codes = self.judge.spec.parts.codes.values()
         hashes = sorted(code.current_hash() for code in codes if code.is_python)
-        options = json.dumps(self.judge.options, sort_keys=True)
+        faults = msgspec.json.encode(self.judge.faults).decode()
         # The length of a confirming run depends on the backend.
-        return [VERSION, self._file.fingerprint, options, engine.name(), *hashes]
+        return [VERSION, self._file.fingerprint, faults, engine.name(), *hashes]
 
     @cached_property
     def _known(self) -> dict[str, Any]:

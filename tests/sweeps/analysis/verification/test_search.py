@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.runs.long_run.faults import Faults
 from raftfast.sweeps.analysis.readings import Question
 from raftfast.sweeps.analysis.recommender import Search
 from raftfast.sweeps.analysis.verification.questions import Need, Topic
@@ -129,7 +130,7 @@ def test_hopeless_points_change_no_advice():
 def test_the_first_sample_is_not_biased_against_a_long_memory():
     tables = {"base": {"preset": "paper", "strategy": "adaptive", "timer": "boot"}}
     spec = raftfast.Spec.from_dict({**tables, "sweep": {"seed": list(range(12))}})
-    judge = PointJudge(spec, {"per_day": 1, "for_ms": {"lognormal": [100, 0.8]}, "crashes": 1})
+    judge = PointJudge(spec, Faults.given((1, {"lognormal": [100, 0.8]}), 1))
     means_ms = [
         np.mean([judge.measure(point, stage).figures.failover_ms for point in range(12)])
         for stage in (Stage.ROUGH, Stage.PRECISE)

@@ -16,7 +16,7 @@ from scipy.optimize import least_squares
 from raftfast import Scenario
 from raftfast._util.limits import ns
 from raftfast.runs.long_run import work
-from raftfast.runs.long_run.confirming_run import SteadyTrials
+from raftfast.runs.long_run.plain_run import SteadyTrials
 from raftfast.runs.long_run.stalls import MONTH_MS, steady
 
 FACTORS = (

@@ -87,5 +87,7 @@ def _joined(first: Compared, second: Compared) -> Compared:
         crashes_per_month=priced.crashes_per_month,
         labels=labels,
         _trials_lead=not running_leads,
+        _unmeasurable=first._unmeasurable | second._unmeasurable,
+        _counted={**first._counted, **second._counted},
         _not_measured={**first._not_measured, **second._not_measured},
     )

@@ -1,5 +1,6 @@
 """Adds the running clusters of the compared scenarios to a comparison."""
 
+import math
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import replace
@@ -8,8 +9,11 @@ from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
+from raftfast.runs.long_run.events import event_names, is_stall, survivable, unsurvivable_events
+from raftfast.runs.long_run.evidence import Reason
 from raftfast.runs.long_run.faults import Faults
-from raftfast.runs.long_run.own_faults import has_stalls
+from raftfast.runs.long_run.limit import NEEDLESS_MAX, Excused
+from raftfast.runs.long_run.own_faults import has_own_faults
 from raftfast.runs.long_run.precision import EXACT, ROUGH
 from raftfast.scenarios.scenario import Scenario
 from .prices import measure_clusters, to_prices
@@ -58,7 +62,44 @@ def with_running_clusters(
         if finished:
             compared = with_prices(compared, scenarios, faults, finished)
         raise ComparisonInterrupted(compared) from None
-    return with_prices(compared, scenarios, faults, finished)
+    compared = with_prices(compared, scenarios, faults, finished)
+    try:
+        return _excusing_unsurvivable(compared, scenarios, faults, jobs)
+    except KeyboardInterrupt:
+        raise ComparisonInterrupted(compared) from None
+
+
+def _excusing_unsurvivable(
+    compared: Compared, scenarios: Mapping[str, Scenario], faults: Faults, jobs: int | None
+) -> Compared:
+    """Judge the sides without the faults that no timeout survives, if these leave none stable."""
+    totals = {price.name: price.expectation.needless_per_month for price in compared.prices}
+    if min(totals.values(), default=0) <= NEEDLESS_MAX:
+        return compared
+    longest_ms = max(scenario.timeouts.scaled_ms[1] for scenario in scenarios.values())
+    events = [
+        event
+        for name in totals
+        for event in unsurvivable_events(scenarios[name], longest_ms)
+        if faults.pauses is None or not is_stall(event)
+    ]
+    if not events:
+        return compared
+    sides = {name: survivable(scenarios[name], longest_ms) for name in totals}
+    size = _sample_size(faults, compared.trials)
+    clusters = dict(measure_clusters(sides, faults, size, jobs))
+    counted = {price.name: price for price in to_prices({name: clusters[name] for name in sides})}
+    rates = {name: price.expectation.needless_per_month for name, price in counted.items()}
+    if min(rates.values(), default=math.inf) > NEEDLESS_MAX or rates.keys() != totals.keys():
+        return compared
+    calmest = min(rates, key=rates.__getitem__)
+    prices = (replace(price, beaten_by=counted[price.name].beaten_by) for price in compared.prices)
+    return replace(
+        compared,
+        prices=tuple(prices),
+        _excused=Excused(event_names(events), totals[calmest] - rates[calmest]),
+        _counted={name: price.expectation for name, price in counted.items()},
+    )
 
 
 def with_prices(
@@ -71,14 +112,18 @@ def with_prices(
     clusters = {name: finished[name] for name in scenarios if name in finished}
     reasons = {name: cluster.problem for name, cluster in clusters.items() if cluster.problem}
     reasons |= {name: _NOT_FINISHED for name in scenarios if name not in finished}
-    stalling = [name for name in scenarios if has_stalls(scenarios[name])]
+    stalling = [name for name in scenarios if has_own_faults(scenarios[name])]
     without_stalls = []
     unbeatable = []
     if faults.pauses is None and 0 < len(stalling) < len(scenarios):
         without_stalls = [name for name in scenarios if name not in stalling]
         unbeatable = stalling  # A side without stalls would beat them unfairly.
+    unmeasurable = (
+        name for name in clusters if clusters[name].evidence.reason == Reason.UNMEASURABLE
+    )
     return replace(
         compared,
+        _unmeasurable=frozenset(unmeasurable),
         prices=to_prices(clusters, unbeatable),
         stalls=faults.stalls,
         crashes_per_month=faults.crashes_per_month,

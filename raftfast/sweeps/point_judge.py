@@ -1,5 +1,6 @@
 """Asks the judge of running clusters about single points of a sweep. Workers run these methods."""
 
+import math
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any
@@ -12,6 +13,7 @@ from raftfast.core import constants as c
 from raftfast.errors import RaftfastError
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run import precision as precisions
+from raftfast.runs.long_run.events import is_stall, survivable
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
 from raftfast.runs.long_run.faults import OWN, Faults
@@ -87,11 +89,20 @@ class PointJudge:
         return self._running(seeded_scenario(self.spec, point))
 
     def measure(
-        self, point: int, stage: int, limit: float = NEEDLESS_MAX, share: float = 1.0
+        self,
+        point: int,
+        stage: int,
+        limit: float = NEEDLESS_MAX,
+        share: float = 1.0,
+        longest_ms: float = math.inf,
     ) -> Evidence:
-        """`limit` and `share` are as for `ClusterJudge.measure`."""
+        """`limit` and `share` are as for `ClusterJudge.measure`.
+
+        The faults that no timeout up to `longest_ms` survives are left out.
+        """
         try:
-            return self._measure(seeded_scenario(self.spec, point), Stage(stage), limit, share)
+            scenario = survivable(seeded_scenario(self.spec, point), longest_ms)
+            return self._measure(scenario, Stage(stage), limit, share)
         except RaftfastError as error:
             return Evidence.of_error(error)
 
@@ -109,10 +120,10 @@ class PointJudge:
         share = EXPORTED_SHARES[Stage(stage)]
         return with_run_of(self.measure(point, Stage.CONFIRMED, NEEDLESS_MAX, share), evidence)
 
-    def current_lost_leases(self, point: int, kept_keys: Sequence[str]) -> float:
+    def current_lost_leases(self, point: int, kept_keys: Sequence[str], longest_ms: float) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""
         try:
-            scenario = self.spec._scenario_with_only(point, kept_keys)
+            scenario = survivable(self.spec._scenario_with_only(point, kept_keys), longest_ms)
             evidence = self._measure(scenario, Stage.PRECISE, NEEDLESS_MAX, share=1.0)
             return evidence.figures.lost_leases_per_month or 0.0
         except RaftfastError:  # The scenario may be valid only with the swept values.
@@ -155,8 +166,9 @@ class PointJudge:
         crashes = (self.faults or OWN).crashes_of(scenario)
         cluster = self._running(scenario)
         precision = self._precision(cluster, stage)
-        if self.has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
-            stalls = None if self.has_stalls else assumed_stalls(cluster)
+        has_stalls = self.has_stalls and any(map(is_stall, cluster.scenario.event))
+        if has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
+            stalls = None if has_stalls else assumed_stalls(cluster)
             judge = ClusterJudge(cluster, crashes, precision, stalls)
             return judge.measure(_EFFORTS[stage], limit, share=share)
         # The assumed pauses would make the long trials that time the failovers many times slower.
@@ -188,7 +200,7 @@ def _tolerates_short_pause(cluster: Scenario) -> bool:
 def _with_pauses(evidence: Evidence, paused: Evidence) -> Evidence:
     """Add the elections that the assumed pauses have caused in another measurement."""
     rate = evidence.rate
-    added = paused.rate.from_stalls
+    added = max(paused.rate.from_stalls - rate.from_stalls, 0)
     if paused.effort == Effort.GLANCE:  # It has stopped before it could tell the causes apart.
         added = max(paused.rate.value - rate.value, 0)
     rate = rate._replace(value=rate.value + added, low=rate.low + added, high=rate.high + added)

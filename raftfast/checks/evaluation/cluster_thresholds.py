@@ -42,7 +42,9 @@ def cluster_thresholds(entry: ChecklistEntry, reference: Reference) -> list[Thre
         return own
     # An edit that removes a strategy's memory can slow the failovers, too.
     defaults = _defaults(entry, before.guarded)
-    return own + [threshold for threshold in defaults if threshold.metric in before.figures]
+    # An edit must not pass only because neither of the two rates could be measured.
+    compared = {*before.figures, NEEDLESS} if reference.has_edits else before.figures
+    return own + [threshold for threshold in defaults if threshold.metric in compared]
 
 
 def lacks_cluster(entry: ChecklistEntry, reference: Reference) -> bool:
@@ -76,7 +78,7 @@ def cluster_results(
             words = "there is no baseline"
             yield replace(result, status=UNCHECKED, words=words, reason=Reason.NO_BASELINE)
         elif now is None:
-            yield _without_figure(result, cluster.evidence.flaw)
+            yield _without_figure(result, cluster.evidence.flaw, is_edited=reference.has_edits)
         elif not threshold.is_relative:
             yield _with_cause(_value(result, threshold, now, cluster.evidence), scenario)
         elif before is None:
@@ -87,13 +89,17 @@ def cluster_results(
             yield _with_cause(_change(result, threshold, before, now, cluster.evidence), scenario)
 
 
-def _without_figure(result: CheckResult, flaw: evidences.Flaw | None) -> CheckResult:
+def _without_figure(
+    result: CheckResult, flaw: evidences.Flaw | None, *, is_edited: bool
+) -> CheckResult:
     if flaw is None:
         words = "no other server can replace the leader"
         return replace(result, status=UNCHECKED, words=words, reason=Reason.INAPPLICABLE)
     if flaw.reason == evidences.Reason.NO_LEADER:
         return replace(result, status=BREACHED, words=flaw.text)
     reason = Reason.INAPPLICABLE if flaw.text == OTHER_FAULTS else None
+    if is_edited and flaw.reason == evidences.Reason.UNMEASURABLE:
+        reason = Reason.UNMEASURED_EDIT
     return replace(result, status=UNCHECKED, words=flaw.text, reason=reason)
 
 

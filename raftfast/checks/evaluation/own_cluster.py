@@ -15,15 +15,16 @@ from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.hazards import SPIKES
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.own_faults import choose_faults, has_other_faults, times_crash
+from raftfast.runs.long_run.own_faults import begins_with_crash, choose_faults
 from raftfast.runs.long_run.precision import ROUGH, VERDICT
 from raftfast.runs.long_run.rate import ConfirmingRun
 from raftfast.runs.long_run.stalls import has_slow_writes
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.scenario import Scenario
+from raftfast.scenarios.variations.shared_faults import has_lasting_fault
 from raftfast.statistics.metric import FAILOVERS
 
-OTHER_FAULTS = "the scenario has faults other than crashes and repeated stalls"
+OTHER_FAULTS = "a built-in scenario has no monthly rate"
 
 
 class OwnCluster(NamedTuple):
@@ -40,7 +41,8 @@ def guarded_metrics(scenario: Scenario) -> tuple[str, ...]:
         return ()
     if faults.leads:
         return "failover_ms", "failover_tail_ms", NEEDLESS
-    return () if engine.name() == engine.PYTHON else (NEEDLESS,)
+    is_too_slow = engine.name() == engine.PYTHON and faults.pauses is not None
+    return () if is_too_slow else (NEEDLESS,)
 
 
 def measure_own_cluster(
@@ -52,7 +54,7 @@ def measure_own_cluster(
     """
     guarded = guarded_metrics(scenario)
     is_wanted = bool(thresholds or (is_saved and guarded))
-    if not (is_wanted or (is_saved and times_crash(scenario))):
+    if not (is_wanted or (is_saved and begins_with_crash(scenario))):
         return None
     rate_limits = [one.high or 0.0 for one in thresholds if _is_absolute_rate_limit(one)]
     needs_only_verdict = not is_saved and all(map(_is_absolute_rate_limit, thresholds))
@@ -92,7 +94,7 @@ def quiet_search(evidence: Evidence) -> ConfirmingRun | None:
 
 def own_judge(scenario: Scenario) -> ClusterJudge:
     """Return the judge of a scenario with its own stalls and crashes, or raise RunError."""
-    if has_other_faults(scenario):
+    if has_lasting_fault(scenario):
         raise RunError(OTHER_FAULTS)
     return ClusterJudge(OWN.cluster(scenario), OWN.crashes_of(scenario), VERDICT)
 

@@ -14,17 +14,9 @@ from raftfast.scenarios.loading.resolve import names_file
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.distributions import Distribution, is_valid, parse
 from raftfast.scenarios.variations.shared_faults import without_fault
-lazy from .stalls import (
-    MONTH_MS,
-    Stalls,
-    as_pair,
-    check_crashes,
-    own_stall_tables,
-    pause_table,
-    scenario_crashes,
-    stall_events,
-    steady,
-)
+lazy from .crashes import scenario_crashes
+lazy from .events import is_own_fault, is_stall, running_events, with_lengths
+lazy from .stalls import MONTH_MS, Stalls, as_pair, check_crashes, pause_table, stall_events, steady
 
 
 class LeaderPauses(Struct, frozen=True):
@@ -157,8 +149,13 @@ class Faults(Struct, frozen=True):
 
     def cluster(self, scenario: Scenario) -> Scenario:
         """Return a month of a running cluster. A built-in scenario's faults do not last so long."""
-        events = own_stall_tables(scenario) if self.pauses is None else self.pauses.events()
-        return steady(without_fault(scenario), events, MONTH_MS)
+        cluster = without_fault(scenario)
+        own = running_events(cluster, omits_stalls=self.pauses is not None)
+        if self.pauses is None and not any(map(is_own_fault, cluster.scenario.event)):
+            # "own" can then only mean the stalls of the built-in scenario.
+            own += [(table, event) for table, event in running_events(scenario) if is_stall(event)]
+        given = self.pauses.events() if self.pauses else []
+        return steady(cluster, given + [with_lengths(*pair) for pair in own], MONTH_MS)
 
 
 OWN = Faults()

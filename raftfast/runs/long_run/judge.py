@@ -5,6 +5,9 @@ An election is *needless* if the old leader has not crashed. Its monthly rate is
 1. the *estimate* of `LongTrials`, which simulates only the faults, and leaves out the quiet time;
 2. the elections that end their own cause, once for each time that the cause returns;
 3. the elections of a *confirming run*, which looks for the causes that the estimate can miss.
+
+The estimate is a shortcut for the stalls and crashes of the leader. If a cluster has any other
+repeated event, an *event run* plays them all, and raises the estimate.
 """
 
 import math
@@ -21,8 +24,10 @@ from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates,
 from raftfast.scenarios.loading.consistency import has_timely_heartbeats
 from raftfast.scenarios.scenario import Scenario
 from . import precision as precisions
-from .collapse import find_collapse
+from .collapse import find_collapse, require_available
 from .confirming_run import confirming_run
+from .event_run import EventRun, require_ending_events
+from .events import needs_event_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
 from .expectation import Expectation
 from .hazards import missed_causes, network_may_depose
@@ -44,7 +49,7 @@ _SIZE_WITH_EARLY_ELECTIONS = EXACT // 3
 class ClusterJudge:
     """Measures one cluster. Several measurements share their trials.
 
-    Of the cluster's events, only the repeated stalls count, and `stalls` replaces them.
+    All repeated events of the cluster count. The estimate plays `stalls` instead of their stalls.
 
     Attributes:
         progress: A function to call with the crashes so far. Its total is 0, which means unknown.
@@ -84,6 +89,7 @@ class ClusterJudge:
             return Evidence.of_error(error)
 
     def _measure(self, effort: Effort, limit: float, size: int, share: float) -> Evidence:
+        require_ending_events(self.cluster)
         if self._precision.screens_leaders:
             if not has_timely_heartbeats(self.cluster):
                 raise NoLeaderError("the timeouts end before the next heartbeat")
@@ -149,6 +155,13 @@ class ClusterJudge:
         return self._long_trials(self.cluster, self._precision, self._player)
 
     @cached_property
+    def _event_run(self) -> EventRun | None:
+        if not needs_event_run(self.cluster.scenario.event):
+            return None
+        cluster = self._self_ending.settled if self._self_ending else self.cluster
+        return EventRun(cluster, self._crashes)
+
+    @cached_property
     def _self_ending(self) -> SelfEnding | None:
         return find_self_ending(self.cluster, self._crashes)
 
@@ -159,7 +172,9 @@ class ClusterJudge:
     def _long_trials(
         self, cluster: Scenario, precision: Precision, player: Player | None = None
     ) -> LongTrials:
-        trials = LongTrials(cluster, self._stalls, self._crashes, precision, player)
+        member_stalls = self._event_run.member_stalls if self._event_run else []
+        stalls = [*self._stalls, *member_stalls]
+        trials = LongTrials(cluster, stalls, self._crashes, precision, player)
         trials.progress = self.progress
         return trials
 
@@ -177,8 +192,16 @@ class ClusterJudge:
             raise NoLeaderError("a running cluster replaces each new leader without any fault")
 
     def _estimate(self, size: int) -> MonthlyRate:
-        rate = self._trials.rate(size)
+        rate = self._settled_cluster_rate(size)
         return self._self_ending.added_to(rate, self._crashes) if self._self_ending else rate
+
+    def _settled_cluster_rate(self, size: int) -> MonthlyRate:
+        rate = self._trials.rate(size)
+        if self._event_run is None:
+            return rate
+        if self._precision.screens_leaders:
+            require_available(self._event_run.tally(size))
+        return self._event_run.rate(rate, size)
 
     def _settled(self, rate: MonthlyRate, size: int, limit: float) -> MonthlyRate:
         """Enlarge a sample of this size until its rate is clearly on one side of the limit."""
@@ -203,11 +226,13 @@ class ClusterJudge:
 
     def _expectation(self, size: int) -> Expectation:
         expectation = self._trials.expectation(size)
+        if self._event_run:
+            expectation = self._event_run.expectation(expectation, size)
         if self._self_ending is None:
             return expectation
         # The cause is back after a crash, so it does delay the failovers.
         timed = self._failover_trials.expectation(size)
-        added_per_month = self._estimate(size).value - expectation.needless_per_month
+        added_per_month = self._estimate(size).value - self._settled_cluster_rate(size).value
         outage_ms = expectation.outage_ms_per_month + added_per_month * timed.failover_ms
         return replace(expectation._with_failovers(timed), outage_ms_per_month=outage_ms)
 

@@ -109,6 +109,7 @@ class Probe:
         rng = np.random.default_rng(1)
         rows = np.zeros((count, c.EPISODE_SIZE), dtype=np.int64)
         rows[:, c.EPISODE_KIND] = _MONTHLY_FAULTS
+        rows[:, c.EPISODE_WHO] = c.CURRENT_LEADER
         rows[:, c.EPISODE_AT] = np.arange(count) * ns(MONTH_MS)
         rows[:, c.EPISODE_LENGTH] = rng.random(count) * 2 * self._timeout_ns
         rows[:, c.EPISODE_QUIET] = self._quiet_ns(heartbeats) + rng.random(count) * self._timeout_ns
@@ -218,6 +219,7 @@ class Probe:
         """Return stalls in quick succession, of which only the last follows a quiet time."""
         rows = np.zeros((len(lengths_ns), c.EPISODE_SIZE), dtype=np.int64)
         rows[:, c.EPISODE_KIND] = c.FAULT_PAUSE
+        rows[:, c.EPISODE_WHO] = c.CURRENT_LEADER
         rows[:, c.EPISODE_LENGTH] = lengths_ns
         rows[:, c.EPISODE_QUIET] = SHORTEST_HEARTBEATS * self.heartbeat_ns
         rows[-1, c.EPISODE_QUIET] = self._quiet_ns(heartbeats)

@@ -12,8 +12,9 @@ from raftfast._util.wording import counted, time
 from raftfast.errors import RaftfastError
 from raftfast.scenarios.scenario import Scenario
 from .cluster import measure_cluster
-from .confirming_run import FIRST_HEARTBEATS, GROWTH, SteadyTrials
+from .confirming_run import FIRST_HEARTBEATS, GROWTH
 from .faults import Faults
+from .plain_run import SteadyTrials
 from .stalls import has_slow_writes
 
 _CHANGE_MAX = 0.1

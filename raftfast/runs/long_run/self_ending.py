@@ -18,8 +18,8 @@ from raftfast.scenarios.diagnostics.running_cluster import (
 )
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import LINKS, SERVERS
-from .confirming_run import SteadyOutcome, SteadyTrials, work_budget
 from .hazards import network_may_depose
+from .plain_run import SteadyOutcome, SteadyTrials, work_budget
 from .precision import QUICK, ROUGH
 from .rate import MonthlyRate
 from .stalls import MONTH_MS, steady

@@ -262,7 +262,7 @@ def _time_floors_ms(spec: Spec, points: Ints, states: Ints, times_ms: Estimates)
 
 def default_metric(result: SweepColumns) -> str:
     faults = result.faults
-    if faults is None:
+    if faults is None or not faults.leads:
         return default_sort_column(result)
     # The stall metrics ignore faults. Trials of a fixed duration suggest fault events, unless the
     # scenario's events are the stalls themselves.

@@ -64,6 +64,12 @@ class SweepFile:
         if values_by_point != self._store.meta.precise_metrics():
             self._store.meta.keep_precise_metrics(values_by_point)
 
+    def counted_rates(self) -> dict[int, float]:
+        return self._store.meta.counted_rates()
+
+    def keep_counted_rates(self, rates_by_point: Mapping[int, float]) -> None:
+        self._store.meta.keep_counted_rates(rates_by_point)
+
     def measurements(self) -> str:
         """Return the measurements of running clusters that earlier queries have stored, or ""."""
         return self._store.meta.measurements()

@@ -4,10 +4,11 @@ import pytest
 
 from raftfast import InputError, RunError, Scenario
 from raftfast.output.reports.confirming_runs import run_caveats
-from raftfast.runs.long_run.confirming_run import SteadyTrials, confirming_run
+from raftfast.runs.long_run.confirming_run import confirming_run
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.hazards import Hazards, find_hazards, missed_causes, network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.runs.long_run.plain_run import SteadyTrials
 from raftfast.runs.long_run.precision import QUICK
 from raftfast.runs.long_run.rate import NO_ELECTIONS, ConfirmingRun
 from raftfast.runs.margins import margin_ms

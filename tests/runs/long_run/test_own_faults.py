@@ -8,8 +8,8 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
+from raftfast.runs.long_run.crashes import scenario_crashes
 from raftfast.runs.long_run.own_faults import choose_faults
-from raftfast.runs.long_run.stalls import scenario_crashes
 from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")

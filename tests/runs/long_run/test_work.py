@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from raftfast import Scenario, engine
 from raftfast.core.constants import FAULT_CRASH
-from raftfast.runs.long_run.confirming_run import SteadyTrials
+from raftfast.runs.long_run.plain_run import SteadyTrials
 from raftfast.runs.long_run.player import Player, episodes
 from raftfast.runs.long_run.stalls import steady
 from raftfast.runs.long_run.work import event_cost

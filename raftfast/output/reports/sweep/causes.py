@@ -53,6 +53,8 @@ def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenar
 
 def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     """Return the causes of the rate that the report shows for a configuration."""
+    if recommendation.excused:  # Its own sentence names the cause.
+        return Causes(names=())
     limits = [limit for limit in recommendation.limits if limit.constraint.column == NEEDLESS]
     flaw = recommendation.unstable.get(row)
     if flaw and math.isfinite(flaw.evidence.rate.value):

@@ -61,10 +61,12 @@ def _task(known: Knowledge, need: Need) -> Task:
         return Task(PointJudge.further_trials, point, (known.setup.question.by, int(need.stage)))
     if need.topic == Topic.LEADER:
         return Task(PointJudge.leader_problem, point)
-    if need.stage != Stage.CONFIRMED:
-        return measuring(point, need.stage)
-    limit = known.needless_max if known.needless_max < math.inf else NEEDLESS_MAX
-    return measuring(point, need.stage, limit, need.share)
+    longest_ms = known.setup.longest_ms
+    if need.stage != Stage.CONFIRMED and longest_ms == math.inf:
+        return measuring(point, need.stage)  # An export has the same task.
+    is_limited = need.stage == Stage.CONFIRMED and known.needless_max < math.inf
+    limit = known.needless_max if is_limited else NEEDLESS_MAX
+    return measuring(point, need.stage, limit, need.share, longest_ms)
 
 
 def _apply_rules(known: Knowledge, problems: ConfigurationProblems, row: int) -> None:
@@ -105,6 +107,6 @@ def _measure_current_leases(
     if not columns:
         return
     points = known.setup.grid.points[:, columns].max(axis=0).tolist()
-    kept_keys = (tuple(problems.safeguards.kept_keys),)
-    tasks = [Task(PointJudge.current_lost_leases, point, kept_keys) for point in points]
+    arguments = tuple(problems.safeguards.kept_keys), known.setup.longest_ms
+    tasks = [Task(PointJudge.current_lost_leases, point, arguments) for point in points]
     known.current_leases.update(zip(columns, measurements.results(tasks), strict=True))

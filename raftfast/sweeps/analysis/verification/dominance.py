@@ -37,6 +37,12 @@ class Dominance:
                 other_keys.update(axis.keys)
         return np.unique(self._numbers(other_keys), return_inverse=True)[1]
 
+    @property
+    def longest_ms(self) -> float:
+        """The longest timeout among all configurations."""
+        _, longest_ms, _ = self._safety
+        return float(longest_ms.max())
+
     def safer(self, row: int) -> Bools:
         """Return whether each configuration is at least as safe as this one."""
         return self._among(row, (self._safety >= self._safety[:, [row]]).all(axis=0))

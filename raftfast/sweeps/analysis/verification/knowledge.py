@@ -8,12 +8,13 @@ needless elections is *inherited* by the riskier configurations (dominance.py).
 
 import math
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
 
-from raftfast._util.type_aliases import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.runs.long_run.evidence import Evidence
 from raftfast.runs.long_run.limit import FAR_ABOVE_FACTOR, lost_leases_max
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time, needless_max
@@ -58,6 +59,8 @@ class Setup:
         has_leases: Whether the lost leases of clients limit the choice in each condition.
         is_precise: Whether the sweep has so many trials that its reports show no rough figures.
         bounds: The trials' bounds on the metric, if they have any.
+        longest_ms: The faults that no timeout up to this one survives do not count.
+        among: The points of the group that the search is limited to, if any.
     """
 
     question: Question
@@ -72,6 +75,8 @@ class Setup:
     has_leases: Bools
     is_precise: bool = False
     bounds: TrialBounds | None = None
+    longest_ms: float = math.inf
+    among: Ints | None = None
 
 
 @dataclass
@@ -328,6 +333,12 @@ class Knowledge:
             for numbers in limit.estimates:
                 numbers[cell] = np.nan
         self._update([row])
+
+    def show_rate(self, cell: Cell, rate: Sequence[float]) -> None:
+        """Replace a cell's rate and its interval, without judging it again."""
+        self.values[cell][RATE : RATE + 3] = rate
+        for limit in self.stall_limits:
+            _copy(self.values[cell], limit.constraint.column, limit.estimates, cell)
 
     def is_flawed(self, row: int) -> bool:
         """Return whether a row has a failure that no larger sample would change."""

@@ -191,8 +191,8 @@ def compare(
         stalls: The number of leader stalls per day and their lengths in ms, such as
             (1, (200, 2000)) or (1, {"lognormal": [400, 0.8]}), or "own" to use each scenario's own
             stalls. (0, 0) means no stalls. The result includes `prices` if `stalls` is given, and
-            by default if the sides time a failover and have repeated stalls, slow writes, memory,
-            or loss or latency spikes that may depose the leader.
+            by default if the sides begin with a crash and have repeated events, slow writes,
+            memory, or loss or latency spikes that may depose the leader.
         progress: A function that is called periodically with the number of finished trials and the
             total number of trials. While the cause of a poor fit is being sought, it counts search
             steps instead.

@@ -52,7 +52,7 @@ def test_scenarios_have_stalls_of_their_own():
         {**FAST, **with_stalls}, {**SLOW, **with_stalls}, stalls="own", names=["fast", "slow"]
     )
     assert found["fast"].expectation.needless_per_month == pytest.approx(2 * MONTH_DAYS, rel=0.1)
-    with pytest.raises(InputError, match="no stalls of the leader"):
+    with pytest.raises(InputError, match="no repeated stalls"):
         prices(FAST, SLOW, stalls="own")
 
 
@@ -125,7 +125,7 @@ def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
         str(picture),
     )
     assert done.returncode == 0
-    assert "% sooner than raft-rs, with" in " ".join(done.stdout.split())
+    assert "etcd-3.5 fails over" in " ".join(done.stdout.split())
     (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
     assert dominated.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000

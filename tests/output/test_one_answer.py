@@ -81,7 +81,8 @@ def test_every_format_of_a_comparison_has_the_figures_of_its_table(line, drawn):
     for side, printed, plotted in zip(sides, table[1 : len(sides) + 1], drawn, strict=True):
         cells = [time_text(side[figure]) for figure in TIMES]
         if "elections" in table[0]:
-            cells.append(rate_text(side["needless_per_month"]))
+            rates = [other["needless_per_month"] for other in sides]
+            cells.append(rate_text(side["needless_per_month"], beside=rates))
         assert re.search(" +".join(map(re.escape, cells)), printed)
 
         is_reference = side["name"] == document["reference"]

@@ -126,7 +126,7 @@ def test_the_lease_grows_with_a_range_that_is_given_as_a_key(preset):
 @pytest.mark.parametrize(("work", "is_cut_short"), [(5e6, False), (1e5, True)])
 def test_a_row_has_the_confirming_run_of_its_own_timeouts(monkeypatch, work, is_cut_short):
     # The accepted values have rarer heartbeats than the factor, so their run is cheaper.
-    monkeypatch.setattr("raftfast.runs.long_run.confirming_run._WORK", work)
+    monkeypatch.setattr("raftfast.runs.long_run.plain_run._WORK", work)
     spikes = {"p50": 2.5, "p99": 47}
     (row,) = ranked("logcabin", latency=spikes, fixed_parameters=True, trials=200).rows()
     assert ("cannot rule out" in (row["omissions"] or "")) == is_cut_short

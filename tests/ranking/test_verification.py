@@ -103,7 +103,7 @@ def test_the_audit_finds_a_class_whose_timeouts_shrink(unnoticed_memory):
 
     estimates_s = []
     _, text = ranked(Impatient, on_estimate=estimates_s.append)
-    assert "needless elections an hour, instead of" in text and len(estimates_s) == 1
+    assert "needless elections a month instead of 1" in text and len(estimates_s) == 1
 
 
 @pytest.mark.parametrize("name", ["now_ms", "term"])

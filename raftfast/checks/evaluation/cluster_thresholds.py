@@ -74,6 +74,9 @@ def cluster_results(
         )
         now = cluster.record.figures.get(threshold.metric)
         before = stored.figures.get(threshold.metric) if stored else None
+        is_unmeasurable = cluster.evidence.reason == evidences.Reason.UNMEASURABLE
+        if before is None and threshold not in entry.thresholds and not is_unmeasurable:
+            continue  # A default has nothing to compare with.
         if threshold.is_relative and reference.record is None:
             words = "there is no baseline"
             yield replace(result, status=UNCHECKED, words=words, reason=Reason.NO_BASELINE)

@@ -10,12 +10,9 @@ import math
 from dataclasses import replace
 from typing import Any
 
-from raftfast._util.arguments import spelled
-from raftfast._util.command_lines import command_line
 from raftfast._util.limits import NS_PER_MS
 from raftfast._util.units import DAY_MS, MS_MAX
 from raftfast.core import constants as c
-from raftfast.errors import UnmeasurableError
 from raftfast.runs.margins import margin_ms
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import EVENTS, Event
@@ -35,7 +32,7 @@ from .events import (
     with_lengths,
 )
 from .expectation import Expectation
-from .plain_run import PlainRun, Tally
+from .plain_run import PlainRun, Tally, not_measured
 from .precision import EXACT
 from .rate import QUIET_MONTHS, MonthlyRate
 from .stalls import (
@@ -61,7 +58,7 @@ _TOTALS = {
 def require_ending_events(cluster: Scenario) -> None:
     """Raise UnmeasurableError if a single event changes a cluster for good."""
     if lasting := lasting_events(cluster.scenario.event):
-        raise _not_measured(cluster, f"{event_name(lasting[0])} is never undone")
+        raise not_measured(cluster, f"{event_name(lasting[0])} is never undone")
 
 
 class EventRun:
@@ -105,7 +102,7 @@ class EventRun:
             return tally
         if self._unknown:
             reason = f"{event_names(self._unknown)} would take too long to simulate"
-            raise _not_measured(self._cluster, reason)
+            raise not_measured(self._cluster, reason)
         return None
 
     def rate(self, estimate: MonthlyRate, size: int) -> MonthlyRate:
@@ -172,19 +169,3 @@ def _longer_occurrences(table: Table, event: Event, shortest_ms: float) -> list[
     longest_ms = min(rate.length_at(DAY_MS / DURATION_MS_MAX), MS_MAX)
     lengths = rate.lengths(shortest_ms, max(longest_ms, 2 * shortest_ms, 2))
     return [{**table, "every_ms": DAY_MS / per_day, "for_ms": lengths}]
-
-
-def _not_measured(cluster: Scenario, reason: str) -> UnmeasurableError:
-    keys = {"kind": "steady", "duration": "730h"}
-    if "stop.on" in cluster.stated_keys:
-        keys["stop.on"] = "duration"
-    options = [word for key, value in keys.items() for word in ("-p", f"{key}={value}")]
-    sources = [layer.source for layer in cluster.description.base if EVENTS in layer.values]
-    files = [source for source in sources if source and source.endswith(".toml")]
-    command = command_line(["raftfast", "run", *files[-1:], *options, "-n", "3"])
-    arguments = ", ".join(f'{key}="{value}"' for key, value in keys.items())
-    remedy = spelled(f"`run` with {arguments} and trials=3", f"`{command}`, with the same keys")
-    return UnmeasurableError(
-        f"the needless elections were not measured, because {reason}; to count them, read "
-        f"leader_changes in {remedy}"
-    )

@@ -45,8 +45,6 @@ def is_own_fault(event: Event) -> bool:
 
 def own_faults(scenario: Scenario) -> list[Event]:
     """Return a scenario's own faults, without those of a built-in scenario."""
-    if not any(map(is_own_fault, scenario.scenario.event)):
-        return []  # Removing the built-in scenario would take far longer.
     return list(filter(is_own_fault, without_fault(scenario).scenario.event))
 
 
@@ -135,6 +133,8 @@ def unfit_events(scenario: Scenario) -> list[Event]:
 
 def survivable(scenario: Scenario, longest_timeout_ms: float) -> Scenario:
     """Return a scenario without the own faults that none of these timeouts survives."""
+    if longest_timeout_ms == math.inf:
+        return scenario
     events = unsurvivable_events(scenario, longest_timeout_ms)
     return without_events(without_fault(scenario), events) if events else scenario
 

@@ -8,6 +8,7 @@ FAR_ABOVE_FACTOR = 20
 """Even a very small sample rules out a limit if it exceeds the limit by this factor."""
 RARE_RATE = 0.005
 """Below this many events a month, rates do not differ, and a report says "hardly any"."""
+RATE_NOT_MEASURED = "the needless elections were not measured"
 LOST_LEASES_PER_MONTH = 1 / 12
 _LOST_LEASES_MARGIN = 1.2  # This allows for random variation.
 

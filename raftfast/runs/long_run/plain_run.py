@@ -11,14 +11,16 @@ import numpy as np
 from msgspec.structs import replace
 
 from raftfast import engine
+from raftfast._util.command_lines import command_line
 from raftfast._util.limits import ns
 from raftfast.core import constants as c
-from raftfast.errors import RunError
+from raftfast.errors import RunError, UnmeasurableError
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.counts import poisson_interval
 from .expectation import half_width
+from .limit import RATE_NOT_MEASURED
 from .rate import QUIET_MONTHS
 from .schedule import MONTHS
 from .stalls import MONTH_MS
@@ -179,3 +181,17 @@ class PlainRun:
 
     def _play(self, trial: int, months: float) -> SteadyOutcome:
         return self._trials.run(trial, max(ns(months * MONTH_MS), 1))
+
+
+def not_measured(cluster: Scenario, reason: str) -> UnmeasurableError:
+    """Return the error for a rate that only a longer plain run can count, with its command."""
+    options = ["-p", "kind=steady", "-p", "duration=730h"]
+    if "stop.on" in cluster.stated_keys:
+        options += ["-p", "stop.on=duration"]
+    sources = [layer.source or "" for layer in cluster.description.base]
+    files = [source for source in sources if source.endswith(".toml")][-1:]
+    command = command_line(["raftfast", "run", *files, *options, "-n", "3"])
+    return UnmeasurableError(
+        f"{RATE_NOT_MEASURED}, because {reason}; to count the elections, read leader_changes "
+        f"in `{command}`, with the same {'keys' if files else 'scenario'}"
+    )

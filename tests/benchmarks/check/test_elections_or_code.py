@@ -68,6 +68,7 @@ def test_long_rounds_that_vary_are_represented_by_their_mean(mean_ms, spread, ar
     assert metric == ("election_ms.mean" if are_elections else "election_ms.min")
 
 
+@pytest.mark.follows("--threshold sets another")
 def test_code_fails_beyond_its_tolerance_or_the_users_threshold():
     write_run("old", pytest_json(rounds(0.04, 0.1)))
     write_run("new", pytest_json(rounds(0.0412, 0.1)))

@@ -65,8 +65,8 @@ def test_a_rate_near_its_limit_is_as_precise_as_that_of_a_run():
 @pytest.mark.parametrize(
     ("keys", "reason"),
     [
-        ({"under": "slow-disk"}, "faults other than"),
-        ({"event": [{"do": "pause", "who": 1, "at_ms": 9, "for_ms": 500}]}, "faults other than"),
+        ({"under": "slow-disk"}, "built-in scenario"),
+        ({"event": [{"do": "pause", "who": 1, "at_ms": 9}]}, "never undone"),
         ({"heartbeat_ms": 0.05}, "5,000 heartbeats"),
         (DISK | {"nodes": 2, "kind": "cold-start", "election_ms": [4000, 8000]}, "spare voter"),
     ],
@@ -189,7 +189,7 @@ def test_a_busy_disk_gets_only_the_samples_that_its_limit_needs(disk, limit, siz
 
 def test_init_writes_no_limit_that_would_be_unchecked(capsys):
     assert not any(generated_limits('-pevent=[{do="isolate",who=0,at_ms=9}]'))
-    assert f"does not limit {RATE}: the scenario has faults" in capsys.readouterr().err
+    assert f"does not limit {RATE}: the needless elections were not" in capsys.readouterr().err
 
 
 @pytest.mark.slow

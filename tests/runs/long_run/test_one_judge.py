@@ -85,7 +85,7 @@ def test_a_run_that_was_cut_short_names_a_command_for_the_monthly_rate(monkeypat
         return command(*line, "-p", "electionTimeoutMilliseconds=1000", cwd=".").stdout
 
     assert "cannot rule out" not in words(printed())
-    monkeypatch.setattr("raftfast.runs.long_run.confirming_run._WORK", 1e4)
+    monkeypatch.setattr("raftfast.runs.long_run.plain_run._WORK", 1e4)
     options = re.search(r"cannot rule out .* `raftfast run` with (.*? -n 3)", words(printed()))[1]
     months = json.loads(printed(*options.split(), "--format", "json"))
     assert months["metrics"]["leader_changes"]["mean"] < 3

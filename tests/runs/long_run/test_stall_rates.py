@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from raftfast import InputError, Scenario
+from raftfast import Scenario
 from raftfast.core import constants as c
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run.bursts import Bursts
@@ -29,22 +29,21 @@ def test_rates_become_lengths_totals_and_events():
     assert EVEN.event(100, 400, 2) == {**event, "for_ms": {"mixture": mixture}}
 
 
-def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
+def test_the_estimate_has_the_rates_of_the_leader_s_repeated_stalls():
     (stall,) = stall_events((4, 300))
     assert (stall["every_ms"], stall["for_ms"]) == (216e5, {"uniform": [300, 300]})
     stalls = [stall, {**stall, "do": "isolate"}, {**stall, "do": "disk-stall"}]
     once = {"do": "pause", "who": "leader", "at_ms": 5, "for_ms": 9}
     others = [{**stall, "who": 0}, {**stall, "do": "crash"}, once]
     scenario = steady(Scenario.from_dict({"scenario.writes_per_s": 7}), others + stalls, 1000)
-    assert stall_tables(scenario) == stalls
+    assert stall_tables(scenario) == [others[0], *stalls]
     assert [(x.per_day(299), x.per_day(300)) for x in scenario_stall_rates(scenario)] == [
         (4, 0)
     ] * 3
     assert scenario.scenario.writes_per_s == 7
     without = steady(scenario, others, 1000)
     assert without.scenario.writes_per_s == 7
-    with pytest.raises(InputError, match="has no stalls"):
-        stall_tables(without)
+    assert scenario_stall_rates(without) == []
 
 
 def test_an_interval_uses_student_s_t_and_never_begins_below_zero():

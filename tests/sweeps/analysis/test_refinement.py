@@ -26,7 +26,7 @@ COARSE = "etcd -L election-timeout=1000,1400"
 def known_limit(monkeypatch, in_tmp_path):
     """Replace the simulations by a rule: a cluster is stable from a margin of 1050 ms."""
 
-    monkeypatch.setattr("raftfast.sweeps.stall_metrics.choose_faults", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.runs.long_run.own_faults.begins_with_crash", lambda _: False)
 
     script_checks(monkeypatch, lambda cluster, _: clearly_rated((1050 / margin_ms(cluster)) ** 10))
     monkeypatch.setattr(point_judge, "tolerated_stall_ms", lambda cluster, _: margin_ms(cluster))

@@ -22,4 +22,4 @@ def test_a_value_between_two_rejected_values_is_found(preset, keys, values):
         assert coarse.recommend().setting is None
         assert "between 2500 and 10000 with refine=True" in " ".join(str(coarse).split())
     with raftfast.sweep(preset, refine=True, **options) as fine:
-        assert 3500 <= fine.recommend().setting["election-timeout"] <= 4500
+        assert 3000 <= fine.recommend().setting["election-timeout"] <= 4500

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 import raftfast
-from raftfast import InputError, Scenario
+from raftfast import Scenario
 from raftfast.output import formats
 from raftfast.output.reports import rates
 from raftfast.runs.long_run.expectation import Expectation
@@ -139,10 +139,10 @@ def test_a_leader_that_outlasts_the_simulation_may_have_shared_its_stalls():
     assert_says(too_many, "the logs show 13 a month", ["all members share"])
 
 
-def test_the_refusal_of_shared_stalls_names_a_run_that_simulates_them():
+def test_the_refusal_of_too_many_shared_stalls_names_a_run_that_simulates_them():
     stall = {"do": "disk-stall", "who": [0, 1, 2], "every_ms": 60_000, "for_ms": 3000}
     keys = {"nodes": 3, "persist_ms": 2, "writes_per_s": 20, "scenario.event": [stall]}
-    with pytest.raises(InputError, match=r'leader alone.*all members share.*kind = "steady"'):
+    with pytest.raises(raftfast.RaftfastError, match=r"stalls of servers 0, 1 and 2.*kind=steady"):
         raftfast.tune(Scenario.of("etcd", **keys))
     steady = raftfast.run("etcd", kind="steady", duration_ms=600_000, trials=3, **keys)
     assert steady["leader_changes.mean"] == 0

@@ -190,7 +190,7 @@ class RareSpikes(ScriptedRuns):
 
     def _result(self, task):
         if task.arguments[:1] == (Stage.CONFIRMED,):
-            months = task.arguments[-1] / 10
+            months = task.arguments[2] / 10
             elections = int(self.per_month.get(task.point, 0) * months)
             self.plain_runs[task.point] = spike_run(elections, months)
         return super()._result(task)

@@ -297,7 +297,9 @@ def test_a_timeout_that_loses_the_clients_leases_does_not_qualify(timeouts):
         assert found.setting is None
         assert text.startswith("No configuration keeps both its leader and the clients' leases.")
         assert "The closest is election-timeout = 8000, but its clients lose" in text
-        assert text.endswith(f"Try election-timeout between {timeouts[-2]} and 8000.")
+        assert text.endswith(
+            f"Try election-timeout between {timeouts[-2]} and 8000 with refine=True."
+        )
         assert "larger" not in text
         lenient = result.recommend(where="needless_per_month<=100")
         assert lenient.qualifies(0) and lenient.qualifies(len(timeouts) - 1) is False

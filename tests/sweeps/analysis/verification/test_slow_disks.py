@@ -21,7 +21,7 @@ CLUSTER = {"kind": "leader-crash", "heartbeat_ms": 100, "nodes": 3, "trials": 50
 @pytest.fixture(autouse=True)
 def _judged_by_trials(monkeypatch):
     """As with `stop.on = "committed"`, the slow writes then decide only about stability."""
-    monkeypatch.setattr("raftfast.sweeps.stall_metrics.choose_faults", lambda *_: None)
+    monkeypatch.setattr("raftfast.runs.long_run.own_faults.begins_with_crash", lambda _: False)
 
 
 @pytest.mark.slow

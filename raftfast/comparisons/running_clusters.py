@@ -130,7 +130,6 @@ def with_prices(
         _faults=faults,
         _priced_scenarios=scenarios,
         _trials_lead=not faults.leads,
-        _open_runs={name: run for name in clusters if (run := clusters[name].evidence.open_run)},
         _not_measured=reasons,
         _without_stalls=tuple(without_stalls),
     )

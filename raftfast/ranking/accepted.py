@@ -10,8 +10,7 @@ from bisect import bisect_left
 from msgspec import structs
 
 from raftfast.errors import InputError
-from raftfast.runs.long_run.evidence import Effort, Evidence
-from raftfast.runs.long_run.hazards import SPIKES, missed_causes
+from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.scenarios.keys.scaling import scaled
 from raftfast.scenarios.scenario import Scenario
@@ -27,7 +26,6 @@ from raftfast.scenarios.variations.timeout_setting import (
 )
 from .bracket import SLOPE
 from .fit import SCALE, Fitted
-from .spikes import SHARE
 
 _TIMES_OF_RANGE = {"low_ms", "high_ms", "uniform_ms"}
 _ATTEMPTS = 6
@@ -81,13 +79,10 @@ def with_accepted_values(
         except InputError:  # Another setting limits this one.
             break
         if is_same_cluster(accepted, at_factor):
-            figures, open_run = fitted.shown, fitted.open_run
+            figures = fitted.shown
         else:
-            evidence = _measure(accepted, limit, crashes, size)
-            figures, open_run = evidence.figures, evidence.open_run
-        tried.append(
-            fitted._replace(settings=settings, saved_expectation=figures, open_run=open_run)
-        )
+            figures = ClusterJudge(accepted, crashes).measure(Effort.PRECISE, size=size).figures
+        tried.append(fitted._replace(settings=settings, saved_expectation=figures))
         if figures.needless_per_month <= limit or value == values[-1]:
             break
         growth = (figures.needless_per_month / limit) ** (1 / SLOPE)
@@ -135,8 +130,3 @@ def _scaled_tables(scenario: Scenario) -> tuple[Timeouts, Protocol]:
         timeouts = structs.replace(timeouts, backoff_ms=0, backoff_max_ms=0)
     range_ms = tuple(round(end_ms, 6) for end_ms in timeouts.election_ms)
     return structs.replace(timeouts, scale=None, election_ms=range_ms), protocol
-
-
-def _measure(cluster: Scenario, limit: float, crashes: float, size: int) -> Evidence:
-    effort = Effort.CONFIRMED if SPIKES in missed_causes(cluster) else Effort.PRECISE
-    return ClusterJudge(cluster, crashes).measure(effort, limit, size=size, share=SHARE)

@@ -47,10 +47,6 @@ def measuring(point: int, stage: Stage, *arguments: float) -> Task:
     return Task(PointJudge.measure, point, (int(stage), *arguments))
 
 
-def exporting(point: int, stage: Stage) -> Task:
-    return Task(PointJudge.exported, point, (int(stage),))
-
-
 def _run(judge: PointJudge, batch: Sequence[Task], batch_s: float) -> list[Any]:
     """Return the results of as many tasks as start within `batch_s`, and at least one."""
     last_start = time.monotonic() + batch_s

@@ -17,7 +17,6 @@ from raftfast.runs.long_run.events import is_stall, survivable
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
 from raftfast.runs.long_run.faults import OWN, Faults
-from raftfast.runs.long_run.hazards import has_spikes
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.rate import MonthlyRate
@@ -51,7 +50,7 @@ class Stage(IntEnum):
     COUNTED = 2  # The same, but with a count of any rate.
     ROUGH = 3  # All stall metrics, from a small sample.
     PRECISE = 4  # All stall metrics, from the sample of `run`.
-    CONFIRMED = 5  # Only the rate, as precisely as the limit requires, with a confirming run.
+    CONFIRMED = 5  # Only the rate, as precisely as the limit requires.
 
 
 _EFFORTS = {
@@ -62,8 +61,6 @@ _EFFORTS = {
     Stage.CONFIRMED: Effort.SETTLED,
 }
 _FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
-EXPORTED_SHARES = {Stage.ROUGH: 1 / 8, Stage.PRECISE: 1.0}
-"""The share of the budget for the confirming run of an exported point with latency spikes."""
 
 
 class PointJudge:
@@ -93,38 +90,23 @@ class PointJudge:
         point: int,
         stage: int,
         limit: float = NEEDLESS_MAX,
-        share: float = 1.0,
         longest_ms: float = math.inf,
     ) -> Evidence:
-        """`limit` and `share` are as for `ClusterJudge.measure`.
+        """`limit` is as for `ClusterJudge.measure`.
 
         The faults that no timeout up to `longest_ms` survives are left out.
         """
         try:
             scenario = survivable(seeded_scenario(self.spec, point), longest_ms)
-            return self._measure(scenario, Stage(stage), limit, share)
+            return self._measure(scenario, Stage(stage), limit)
         except RaftfastError as error:
             return Evidence.of_error(error)
-
-    def has_spikes(self, point: int) -> bool:
-        try:
-            return has_spikes(self.cluster(point))
-        except RaftfastError:  # `measure` reports the error.
-            return False
-
-    def exported(self, point: int, stage: int) -> Evidence:
-        """Like `measure`, but with the elections from spikes, as no confirmation will follow."""
-        evidence = self.measure(point, stage)
-        if evidence.flaw or not self.has_spikes(point):
-            return evidence
-        share = EXPORTED_SHARES[Stage(stage)]
-        return with_run_of(self.measure(point, Stage.CONFIRMED, NEEDLESS_MAX, share), evidence)
 
     def current_lost_leases(self, point: int, kept_keys: Sequence[str], longest_ms: float) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""
         try:
             scenario = survivable(self.spec._scenario_with_only(point, kept_keys), longest_ms)
-            evidence = self._measure(scenario, Stage.PRECISE, NEEDLESS_MAX, share=1.0)
+            evidence = self._measure(scenario, Stage.PRECISE, NEEDLESS_MAX)
             return evidence.figures.lost_leases_per_month or 0.0
         except RaftfastError:  # The scenario may be valid only with the swept values.
             return np.inf
@@ -162,7 +144,7 @@ class PointJudge:
             return _as_started(scenario)
         return self.faults.cluster(scenario)
 
-    def _measure(self, scenario: Scenario, stage: Stage, limit: float, share: float) -> Evidence:
+    def _measure(self, scenario: Scenario, stage: Stage, limit: float) -> Evidence:
         crashes = (self.faults or OWN).crashes_of(scenario)
         cluster = self._running(scenario)
         precision = self._precision(cluster, stage)
@@ -170,12 +152,12 @@ class PointJudge:
         if has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
             stalls = None if has_stalls else assumed_stalls(cluster)
             judge = ClusterJudge(cluster, crashes, precision, stalls)
-            return judge.measure(_EFFORTS[stage], limit, share=share)
+            return judge.measure(_EFFORTS[stage], limit)
         # The assumed pauses would make the long trials that time the failovers many times slower.
         evidence = ClusterJudge(cluster, crashes, precision).measure(_EFFORTS[stage])
         if evidence.flaw or _tolerates_short_pause(cluster):
             return evidence
-        paused = self._measure(scenario, Stage.STABLE, limit, share)
+        paused = self._measure(scenario, Stage.STABLE, limit)
         return paused if paused.flaw else _with_pauses(evidence, paused)
 
     def _precision(self, cluster: Scenario, stage: Stage) -> precisions.Precision:
@@ -204,12 +186,6 @@ def _with_pauses(evidence: Evidence, paused: Evidence) -> Evidence:
     if paused.effort == Effort.GLANCE:  # It has stopped before it could tell the causes apart.
         added = max(paused.rate.value - rate.value, 0)
     rate = rate._replace(value=rate.value + added, low=rate.low + added, high=rate.high + added)
-    return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
-
-
-def with_run_of(confirmed: Evidence, evidence: Evidence) -> Evidence:
-    """Add the elections of another measurement's confirming run to `evidence`."""
-    rate = evidence.rate.with_run(confirmed.run, NEEDLESS_MAX) if confirmed.run else evidence.rate
     return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
 
 

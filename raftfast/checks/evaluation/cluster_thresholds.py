@@ -7,7 +7,6 @@ measurements are compared as independent estimates.
 from collections.abc import Iterator
 from dataclasses import replace
 
-from raftfast._util.wording import time
 from raftfast.checks.baselines.record import Reference
 from raftfast.checks.checklist import ChecklistEntry
 from raftfast.checks.result import CheckResult, Reason
@@ -27,9 +26,9 @@ from raftfast.runs.long_run.causes import find_causes
 from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.runs.long_run.precision import EXACT
-from raftfast.runs.long_run.stalls import MONTH_MS, scenario_stall_rates
+from raftfast.runs.long_run.stalls import scenario_stall_rates
 from raftfast.scenarios.scenario import Scenario
-from .own_cluster import OTHER_FAULTS, OwnCluster, guarded_metrics, quiet_search
+from .own_cluster import OTHER_FAULTS, OwnCluster, guarded_metrics
 
 _UNDECIDED = "the running cluster has its own sample, so more trials would not settle it"
 
@@ -83,7 +82,7 @@ def cluster_results(
         elif now is None:
             yield _without_figure(result, cluster.evidence.flaw, is_edited=reference.has_edits)
         elif not threshold.is_relative:
-            yield _with_cause(_value(result, threshold, now, cluster.evidence), scenario)
+            yield _with_cause(_value(result, threshold, now), scenario)
         elif before is None:
             yield replace(
                 result, status=UNCHECKED, words="the baseline has no value; save it again"
@@ -106,18 +105,10 @@ def _without_figure(
     return replace(result, status=UNCHECKED, words=flaw.text, reason=reason)
 
 
-def _value(
-    result: CheckResult, threshold: Threshold, now: Figure, measured: evidences.Evidence
-) -> CheckResult:
+def _value(result: CheckResult, threshold: Threshold, now: Figure) -> CheckResult:
     value, low, high = now
     evidence = ThresholdEvidence(value, (low, high), threshold.low, threshold.high)
-    result = replace(result, value=value, ends=(low, high), evidence=evidence, words=_UNDECIDED)
-    if threshold.metric != NEEDLESS or threshold.low is not None:
-        return result
-    assert threshold.high is not None
-    if note := _quiet_note(measured, threshold.high):
-        return replace(result, status=OK, ends=(low, None), words=note)
-    return replace(result, evidence=replace(evidence, p=measured.rate.p))
+    return replace(result, value=value, ends=(low, high), evidence=evidence, words=_UNDECIDED)
 
 
 def _change(
@@ -141,19 +132,10 @@ def _change(
     if threshold.harmless is None:
         return result
     if measured.rate.high <= threshold.harmless:
-        return replace(result, status=OK, words=_quiet_note(measured, threshold.harmless))
+        return replace(result, status=OK, words="")
     beyond_harmless = ThresholdEvidence(value, now[1:], None, threshold.harmless)
     p = max(evidence.p_of_interval(), beyond_harmless.p_of_interval())
     return replace(result, evidence=replace(evidence, p=p))
-
-
-def _quiet_note(measured: evidences.Evidence, limit: float) -> str:
-    """Return the caveat of a rate that meets a limit, as far as the budget could show."""
-    run = quiet_search(measured)
-    if run is None or measured.rate.high > limit:
-        return ""
-    searched = time(run.months * MONTH_MS)
-    return f"latency spikes caused no election in {searched}, but rarer ones are possible"
 
 
 def _with_cause(result: CheckResult, scenario: Scenario) -> CheckResult:

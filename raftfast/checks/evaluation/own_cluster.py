@@ -13,11 +13,10 @@ from raftfast.checks.thresholds import NEEDLESS, Threshold
 from raftfast.errors import NoLeaderError, RaftfastError, RunError
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.faults import OWN
-from raftfast.runs.long_run.hazards import SPIKES
+from raftfast.runs.long_run.hazards import network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.own_faults import begins_with_crash, choose_faults
-from raftfast.runs.long_run.precision import ROUGH, VERDICT
-from raftfast.runs.long_run.rate import ConfirmingRun
+from raftfast.runs.long_run.precision import INTERPRETED, ROUGH, VERDICT
 from raftfast.runs.long_run.stalls import has_slow_writes
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.scenario import Scenario
@@ -41,8 +40,7 @@ def guarded_metrics(scenario: Scenario) -> tuple[str, ...]:
         return ()
     if faults.leads:
         return "failover_ms", "failover_tail_ms", NEEDLESS
-    is_too_slow = engine.name() == engine.PYTHON and faults.pauses is not None
-    return () if is_too_slow else (NEEDLESS,)
+    return (NEEDLESS,)
 
 
 def measure_own_cluster(
@@ -77,8 +75,7 @@ def _is_absolute_rate_limit(threshold: Threshold) -> bool:
 
 def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     rate = evidence.rate
-    unseen = run.interval[1] if (run := quiet_search(evidence)) else 0.0
-    figures = {NEEDLESS: (rate.value, rate.low, rate.high + unseen)}
+    figures = {NEEDLESS: (rate.value, rate.low, rate.high)}
     expectation = evidence.expectation
     if expectation and not expectation._is_stuck:
         for name in FAILOVERS:
@@ -86,17 +83,14 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     return figures
 
 
-def quiet_search(evidence: Evidence) -> ConfirmingRun | None:
-    """Return the search for latency spikes, if its budget has ended before it saw an election."""
-    run = evidence.open_run
-    return run if run and run.months and SPIKES in run.causes and not run.elections else None
-
-
 def own_judge(scenario: Scenario) -> ClusterJudge:
     """Return the judge of a scenario with its own stalls and crashes, or raise RunError."""
     if has_lasting_fault(scenario):
         raise RunError(OTHER_FAULTS)
-    return ClusterJudge(OWN.cluster(scenario), OWN.crashes_of(scenario), VERDICT)
+    precision = VERDICT
+    if engine.name() == engine.PYTHON and network_may_depose(scenario):
+        precision = INTERPRETED._replace(screens_leaders=True)
+    return ClusterJudge(OWN.cluster(scenario), OWN.crashes_of(scenario), precision)
 
 
 def settled_rate(
@@ -114,6 +108,4 @@ def settled_rate(
         raise NoLeaderError("the cluster often stays without a leader after a crash")
     if has_slow_writes(cluster) and not has_spare_voter(cluster):
         raise RunError("the estimate omits the followers' slow writes, so it needs a spare voter")
-    if evidence.run and not evidence.run.months:
-        raise RunError("the search for latency spikes and message loss could not be simulated")
     return evidence

@@ -130,7 +130,6 @@ def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None
 
 
 def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:
-    """Return the mean figures, with the confirming run that leaves the most doubt."""
     expectations = [cluster.expectation for cluster in clusters if cluster.expectation]
     if not expectations:
         return clusters[0]
@@ -143,7 +142,5 @@ def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:
         below = math.hypot(*(value - low for value, low, _ in estimates)) / len(estimates)
         above = math.hypot(*(high - value for value, _, high in estimates)) / len(estimates)
         means |= interval_fields(name, means[name], means[name] - below, means[name] + above)
-    doubtful = next((cluster for cluster in clusters if cluster.evidence.open_run), clusters[0])
-    return doubtful._replace(
-        evidence=replace_fields(doubtful.evidence, expectation=Expectation(**means))
-    )
+    first = clusters[0]
+    return first._replace(evidence=replace_fields(first.evidence, expectation=Expectation(**means)))

@@ -10,7 +10,6 @@ lazy from raftfast.runs.long_run.stalls import scenario_stall_rates
 lazy from raftfast.scenarios.scenario import Scenario
 from .rates import rate_text
 lazy from .causes import cause_sentence
-lazy from .confirming_runs import run_caveats
 
 
 class AddedRate(NamedTuple):
@@ -21,12 +20,12 @@ class AddedRate(NamedTuple):
 
 
 def single_rate(scenario: Scenario, running: RunningCluster) -> AddedRate:
-    """State the rate of one run, with its cause and with what its confirming run left open."""
+    """State the rate of one run, with its cause."""
     per_month = running.evidence.rate.value
     rate = rate_text(per_month, "needless election")
     cluster = running.faults.cluster(scenario)
     causes = find_causes(cluster, scenario_stall_rates(cluster), per_month)
-    details = [*cause_sentence(causes, "", [cluster]), *run_caveats(running.evidence.open_run)]
+    details = cause_sentence(causes, "", [cluster])
     if per_month > NEEDLESS_MAX:
         return AddedRate(f"However, a running cluster has {rate}.", details)
     return AddedRate(details=[f"A running cluster has {rate}.", *details])

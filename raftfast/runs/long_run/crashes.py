@@ -7,6 +7,7 @@ from .events import Table, event_tables, is_repeated_crash
 from .stalls import MONTH_MS
 
 ASSUMED_CRASHES_PER_MONTH = 1.0
+_DOWN_TIMEOUTS = 20
 
 
 def scenario_crashes(scenario: Scenario) -> float:
@@ -21,6 +22,12 @@ def _stated_crashes(cluster: Scenario) -> float:
         servers = len(cluster.cluster.running) if event.who == "random" else 1
         per_month += MONTH_MS / event.every_ms / servers
     return per_month
+
+
+def plain_events(cluster: Scenario, per_month: float) -> list[Table]:
+    """Like `with_crashes`, for servers that come back well after the failover."""
+    timeout_ms, _ = cluster.timeouts.scaled_ms
+    return with_crashes(cluster, per_month, _DOWN_TIMEOUTS * timeout_ms)
 
 
 def with_crashes(cluster: Scenario, per_month: float, down_ms: float) -> list[Table]:

@@ -7,19 +7,15 @@ leaves their elections to the estimate.
 """
 
 import math
-from dataclasses import replace
-from typing import Any
 
-from raftfast._util.limits import NS_PER_MS
 from raftfast._util.units import DAY_MS, MS_MAX
-from raftfast.core import constants as c
 from raftfast.runs.margins import margin_ms
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import EVENTS, Event
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.values.value_types import DURATION_MS_MAX
-from .calm import calm_cluster
-from .crashes import with_crashes
+from .calm import calm_keys, quick_write_keys
+from .crashes import plain_events
 from .events import (
     Table,
     event_name,
@@ -31,7 +27,6 @@ from .events import (
     needs_event_run,
     with_lengths,
 )
-from .expectation import Expectation
 from .plain_run import PlainRun, Tally, not_measured
 from .precision import EXACT
 from .rate import QUIET_MONTHS, MonthlyRate
@@ -44,15 +39,9 @@ from .stalls import (
     victims,
 )
 
-_DOWN_TIMEOUTS = 20  # A crash lasts this long, unless the scenario says otherwise.
+_WANTED_DIVISOR = 4  # A run may end once it has an election for this many crashes of a sample.
 _HARMLESS_FRACTION = 0.5  # of the margin that a round trip leaves
 _RETRANSMITTING_FRACTION = 0.25  # TCP can wait for as long again after its link has come back.
-_TOTALS = {
-    "outage_ms_per_month": (c.COLUMN_UNAVAILABLE_MS, NS_PER_MS),
-    "lost_leases_per_month": (c.COLUMN_LOST_LEASES, 1),
-    "leaseless_ms_per_month": (c.COLUMN_LEASELESS_MS, NS_PER_MS),
-}
-"""The column of a plain run for each of these figures, and the column's value for one unit."""
 
 
 def require_ending_events(cluster: Scenario) -> None:
@@ -62,7 +51,7 @@ def require_ending_events(cluster: Scenario) -> None:
 
 
 class EventRun:
-    """Raises a cluster's estimated figures to those of the run.
+    """Raises a cluster's estimated rate to that of the run.
 
     If the budget is too small for a whole run, the estimate also plays the stalls of single
     servers, and the run leaves out the occurrences that are too short to matter.
@@ -73,9 +62,8 @@ class EventRun:
 
     def __init__(self, cluster: Scenario, crashes_per_month: float) -> None:
         self._cluster = cluster
-        timeout_ms, _ = cluster.timeouts.scaled_ms
-        tables = with_crashes(cluster, crashes_per_month, _DOWN_TIMEOUTS * timeout_ms)
-        calm = steady(calm_cluster(cluster), tables, MONTH_MS)
+        calm = cluster.replace(**calm_keys(cluster), **quick_write_keys(cluster))
+        calm = steady(calm, plain_events(cluster, crashes_per_month), MONTH_MS)
         self._run = PlainRun(calm)
         is_short = self._run.affordable_months < QUIET_MONTHS
         self.member_stalls: list[StallRate] = member_stall_rates(cluster) if is_short else []
@@ -97,7 +85,7 @@ class EventRun:
         months = self._run.affordable_months * min(size / EXACT, 1)
         if self._unknown:
             months = max(months, QUIET_MONTHS)
-        tally = self._run.tally(min(months, size), wanted_elections=size // 4)
+        tally = self._run.tally(min(months, size), size // _WANTED_DIVISOR)
         if tally.is_conclusive:
             return tally
         if self._unknown:
@@ -120,17 +108,6 @@ class EventRun:
             high=max(estimate.high, estimate.high - estimate.from_stalls + high),
             from_stalls=from_stalls,
         )
-
-    def expectation(self, estimate: Expectation, size: int) -> Expectation:
-        """Raise the time without a leader and the lost leases to those of the run."""
-        tally = self.tally(size)
-        if tally is None:
-            return estimate
-        totals: dict[str, Any] = {}
-        for name, (column, unit) in _TOTALS.items():
-            if (estimated := getattr(estimate, name)) is not None:
-                totals[name] = max(estimated, tally.column_per_month(column) / unit)
-        return replace(estimate, **totals)
 
 
 def _is_covered(event: Event, has_member_stalls: bool) -> bool:

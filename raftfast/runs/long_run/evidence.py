@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from raftfast.errors import NoLeaderError, RaftfastError, RunError, UnmeasurableError
 from .expectation import Expectation
-from .rate import ConfirmingRun, MonthlyRate
+from .rate import MonthlyRate
 
 LEADERLESS_MAX = 0.1
 _UNKNOWN_RATE = MonthlyRate(math.inf, math.inf, math.inf)
@@ -20,7 +20,7 @@ class Effort(IntEnum):
     GLANCE = 0  # Like ROUGH, but it stops early if the rate is far above the limit.
     ROUGH = 1  # Only the rate, from a small sample.
     PRECISE = 2  # The failovers and the rate, from the whole sample.
-    SETTLED = 3  # Only the rate, as precisely as the limit requires, with a confirming run.
+    SETTLED = 3  # Only the rate, as precisely as the limit requires.
     CONFIRMED = 4  # PRECISE and SETTLED together.
 
 
@@ -29,8 +29,7 @@ class Reason(StrEnum):
 
     NO_LEADER = "no leader"  # The cluster keeps no leader, even without faults.
     DEPOSED = "deposed"  # The leaders that end its trials do not last.
-    UNMEASURABLE = "unmeasurable"  # Leaving out the time between faults would distort it.
-    TOO_SLOW = "too slow"  # The measurement does not fit into the effort of this backend.
+    UNMEASURABLE = "unmeasurable"  # Neither the estimate nor a plain run can find its rate.
     FAILED = "failed"  # The simulation has raised an error.
 
 
@@ -47,14 +46,12 @@ class Evidence(Struct, frozen=True):
         rate: The needless elections. They are infinite if there is a `flaw`.
         leaderless: The fraction of crashes after which no leader lasts, although a quorum remains.
         expectation: All figures, including `rate`, if the effort has timed the failovers.
-        run: The confirming run, if one was needed and the effort has included it.
     """
 
     effort: Effort
     rate: MonthlyRate
     leaderless: float = 0.0
     expectation: Expectation | None = None
-    run: ConfirmingRun | None = None
     flaw: Flaw | None = None
 
     @classmethod
@@ -83,11 +80,6 @@ class Evidence(Struct, frozen=True):
     @property
     def replaces_leader(self) -> bool:
         return self.leaderless <= LEADERLESS_MAX
-
-    @property
-    def open_run(self) -> ConfirmingRun | None:
-        """The confirming run, if it has ended before it settled the rate."""
-        return self.run if self.run and self.run.is_cut_short else None
 
     def meets(self, limit: float) -> bool:
         """Return whether the cluster is stable. An unlimited rate also accepts a flaw."""

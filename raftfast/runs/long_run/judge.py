@@ -3,11 +3,11 @@
 An election is *needless* if the old leader has not crashed. Its monthly rate is the sum of:
 
 1. the *estimate* of `LongTrials`, which simulates only the faults, and leaves out the quiet time;
-2. the elections that end their own cause, once for each time that the cause returns;
-3. the elections of a *confirming run*, which looks for the causes that the estimate can miss.
+2. the elections that end their own cause, once for each time that the cause returns.
 
-The estimate is a shortcut for the stalls and crashes of the leader. If a cluster has any other
-repeated event, an *event run* plays them all, and raises the estimate.
+The estimate is a shortcut for the stalls and crashes of the leader, and for the gaps that loss and
+delays leave between heartbeats. Plain runs correct it for all that it does not know: the other
+repeated events (event_run.py), and the networks that its formula does not fit (network.py).
 """
 
 import math
@@ -25,16 +25,15 @@ from raftfast.scenarios.loading.consistency import has_timely_heartbeats
 from raftfast.scenarios.scenario import Scenario
 from . import precision as precisions
 from .collapse import find_collapse, require_available
-from .confirming_run import confirming_run
 from .event_run import EventRun, require_ending_events
 from .events import needs_event_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
 from .expectation import Expectation
-from .hazards import missed_causes, network_may_depose
 from .limit import NEEDLESS_MAX
+from .network import Network
 from .player import HEARTBEATS_MAX, Player, episodes
 from .precision import EXACT, ROUGH, Precision
-from .rate import NO_ELECTIONS, ConfirmingRun, MonthlyRate
+from .rate import NO_ELECTIONS, MonthlyRate
 from .self_ending import SelfEnding, find_self_ending
 from .stalls import StallRate, scenario_stall_rates
 from .trials import LongTrials
@@ -68,7 +67,6 @@ class ClusterJudge:
         self._crashes = crashes_per_month
         self._precision = precision or precisions.DEFAULT
         self._stalls = scenario_stall_rates(cluster) if stalls is None else stalls
-        self._runs: dict[tuple[float, float], ConfirmingRun] = {}  # by their limit and share
 
     def measure(
         self,
@@ -76,19 +74,18 @@ class ClusterJudge:
         limit: float = NEEDLESS_MAX,
         *,
         size: int | None = None,
-        share: float = 1.0,
     ) -> Evidence:
         """Return the cluster's figures, or the reason why it has none.
 
-        `size` replaces the precision's number of crashes. `share` is this cluster's fraction of the
-        command's budget for confirming runs. Raises RaftfastError if a simulation fails.
+        `size` replaces the precision's number of crashes. Raises RaftfastError if a simulation
+        fails.
         """
         try:
-            return self._measure(effort, limit, size or self._precision.size, share)
+            return self._measure(effort, limit, size or self._precision.size)
         except (NoLeaderError, UnmeasurableError) as error:
             return Evidence.of_error(error)
 
-    def _measure(self, effort: Effort, limit: float, size: int, share: float) -> Evidence:
+    def _measure(self, effort: Effort, limit: float, size: int) -> Evidence:
         require_ending_events(self.cluster)
         if self._precision.screens_leaders:
             if not has_timely_heartbeats(self.cluster):
@@ -108,36 +105,32 @@ class ClusterJudge:
         leaderless = 0.0
         if self._precision.screens_leaders and has_spare_voter(self.cluster):
             leaderless = self._trials.leaderless(size)
-        run = None
-        if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX:
-            is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
-            if not is_whole_sample:
-                rate = self._settled(rate, size, limit)
-            if run := self._confirming_run(rate, limit, share):
-                rate = rate.with_run(run, limit)
+        is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
+        if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX and not is_whole_sample:
+            rate = self._settled(rate, size, limit)
         expectation = rate.added_to(self._expectation(size)) if times_failovers else None
-        return Evidence(effort, rate, leaderless, expectation, run)
+        return Evidence(effort, rate, leaderless, expectation)
 
     @property
     def is_costly(self) -> bool:
         """Whether a settled rate takes the compiled backend seconds, and the other one minutes."""
-        if not has_other_candidates(self.cluster):
+        if not has_other_candidates(self.cluster) or self._precision.exact_size < EXACT:
             return False
-        return network_may_depose(self.cluster) or self._trials.has_stages
+        return self._trials.has_stages
 
     @property
     def months(self) -> float:
         """The time for which each simulated cluster runs."""
-        return self._trials.months
+        return self._timed_trials.months
 
     @property
     def detection_ms(self) -> float:
         """The median time from a crash to the first campaign, from only a few crashes."""
-        return self._trials.detection_ms
+        return self._timed_trials.detection_ms
 
     def detections_ms(self, size: int) -> list[float]:
         """Return each of FAILOVERS as it would be with instant elections."""
-        return self._trials.detections_ms(size)
+        return self._timed_trials.detections_ms(size)
 
     @property
     def has_risky_writes(self) -> bool:
@@ -148,35 +141,54 @@ class ClusterJudge:
         return self._trials.has_early_elections
 
     @cached_property
+    def _settled_cluster(self) -> Scenario:
+        """The cluster without any cause that elections would end."""
+        return self._self_ending.settled if self._self_ending else self.cluster
+
+    @cached_property
+    def _network(self) -> Network:
+        return Network(self._settled_cluster, self._crashes, counts=self._precision.counts_network)
+
+    @cached_property
     def _trials(self) -> LongTrials:
-        """The trials for the rate. Their cluster lacks any cause that elections would end."""
-        if self._self_ending:
-            return self._long_trials(self._self_ending.settled, self._precision)
-        return self._long_trials(self.cluster, self._precision, self._player)
+        """The trials for the rate."""
+        player = None if self._self_ending or self._network.gaps else self._player
+        trials = self._network.trials(self._all_stalls, self._precision, player)
+        trials.progress = self.progress
+        return trials
+
+    @cached_property
+    def _timed_trials(self) -> LongTrials:
+        """The trials for the failovers, which loss and delays prolong."""
+        if not self._network.gaps:
+            return self._trials
+        precision = self._precision._replace(counts_rests=False)
+        player = None if self._self_ending else self._player
+        cluster = self._settled_cluster
+        trials = LongTrials(cluster, self._all_stalls, self._crashes, precision, player)
+        trials.progress = self.progress
+        return trials
+
+    @property
+    def _all_stalls(self) -> list[StallRate]:
+        member_stalls = self._event_run.member_stalls if self._event_run else []
+        return [*self._stalls, *member_stalls]
 
     @cached_property
     def _event_run(self) -> EventRun | None:
         if not needs_event_run(self.cluster.scenario.event):
             return None
-        cluster = self._self_ending.settled if self._self_ending else self.cluster
-        return EventRun(cluster, self._crashes)
+        return EventRun(self._settled_cluster, self._crashes)
 
     @cached_property
     def _self_ending(self) -> SelfEnding | None:
+        if not self._precision.counts_network:
+            return None
         return find_self_ending(self.cluster, self._crashes)
 
     @cached_property
     def _player(self) -> Player:
         return Player(self.cluster, HEARTBEATS_MAX if self._precision.screens_leaders else math.inf)
-
-    def _long_trials(
-        self, cluster: Scenario, precision: Precision, player: Player | None = None
-    ) -> LongTrials:
-        member_stalls = self._event_run.member_stalls if self._event_run else []
-        stalls = [*self._stalls, *member_stalls]
-        trials = LongTrials(cluster, stalls, self._crashes, precision, player)
-        trials.progress = self.progress
-        return trials
 
     def _require_lasting_leaders(self) -> None:
         """A cluster that loses every leader is the slowest to simulate, so look for that first."""
@@ -196,7 +208,7 @@ class ClusterJudge:
         return self._self_ending.added_to(rate, self._crashes) if self._self_ending else rate
 
     def _settled_cluster_rate(self, size: int) -> MonthlyRate:
-        rate = self._trials.rate(size)
+        rate = self._network.rate(self._trials.rate(size), size)
         if self._event_run is None:
             return rate
         if self._precision.screens_leaders:
@@ -208,26 +220,20 @@ class ClusterJudge:
         is_clear_breach = rate.value - limit > _CLEAR_MARGINS * (rate.value - rate.low)
         if is_clear_breach:
             return rate
+        exact = self._precision.exact_size
         # The interval of a small sample can be too narrow if the trials have left out most stalls.
         if self._trials.may_hide_elections(size):
             larger = _SIZE_WITH_EARLY_ELECTIONS if self._trials.has_early_elections else EXACT
-            rate = self._estimate(max(size, larger))
-        return rate if rate.high <= limit else self._estimate(EXACT)
-
-    def _confirming_run(
-        self, estimate: MonthlyRate, limit: float, share: float
-    ) -> ConfirmingRun | None:
-        cluster = self._self_ending.settled if self._self_ending else self.cluster
-        if not missed_causes(cluster):
-            return None
-        if (limit, share) not in self._runs:
-            self._runs[limit, share] = confirming_run(cluster, estimate, limit, share)
-        return self._runs[limit, share]
+            rate = self._estimate(max(size, min(larger, exact)))
+        return rate if rate.high <= limit else self._estimate(exact)
 
     def _expectation(self, size: int) -> Expectation:
-        expectation = self._trials.expectation(size)
-        if self._event_run:
-            expectation = self._event_run.expectation(expectation, size)
+        expectation = self._timed_trials.expectation(size)
+        if self._network.gaps:
+            expectation = self._trials.with_gap_outages(expectation, size)
+        event_tally = self._event_run.tally(size) if self._event_run else None
+        for tally in filter(None, [self._network.tally(size), event_tally]):
+            expectation = tally.raised(expectation)
         if self._self_ending is None:
             return expectation
         # The cause is back after a crash, so it does delay the failovers.
@@ -238,5 +244,4 @@ class ClusterJudge:
 
     @cached_property
     def _failover_trials(self) -> LongTrials:
-        only_crashes = self._precision._replace(bursts=0)
-        return LongTrials(self.cluster, [], self._crashes, only_crashes, self._player)
+        return LongTrials(self.cluster, [], self._crashes, self._precision, self._player)

@@ -4,33 +4,33 @@ The cluster is *steady*: it begins with a leader, and runs for a fixed duration.
 predicted *work* (work.py), so that the result does not depend on the machine.
 """
 
+import dataclasses
 import math
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
 
 from raftfast import engine
 from raftfast._util.command_lines import command_line
-from raftfast._util.limits import ns
+from raftfast._util.limits import NS_PER_MS, ns
 from raftfast.core import constants as c
 from raftfast.errors import RunError, UnmeasurableError
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.counts import poisson_interval
-from .expectation import half_width
+from .expectation import Expectation, half_width
 from .limit import RATE_NOT_MEASURED
 from .rate import QUIET_MONTHS
 from .schedule import MONTHS
 from .stalls import MONTH_MS
 from .work import event_cost, work_per_month
 
-_WORK = 2e7
-"""The budget in simulated events, which takes the compiled engine about two seconds."""
-_SHARE = 1 / 4
+_WORK = 5e6
+"""The budget in simulated events, which takes the compiled engine about half a second."""
 _INTERPRETED_DIVISOR = 50
-OVERRUN_MAX = 3
+_OVERRUN_MAX = 3
 """If the predicted work was too low, a run ends once it has simulated this many budgets."""
 _CALL_EVENTS = 20
 """An event that calls a strategy in Python costs about as much as this many other events."""
@@ -42,6 +42,12 @@ _FIRST_FRACTIONS = (_GROWTH**-2, _GROWTH**-1, 1)
 """The first trial grows in steps, because it may have far more elections or events than planned."""
 _ELECTIONS_MIN = 10  # This many elections give a rate, however short the run is.
 _VARYING_TRIALS_MIN = 4
+_TOTALS = {
+    "outage_ms_per_month": (c.COLUMN_UNAVAILABLE_MS, NS_PER_MS),
+    "lost_leases_per_month": (c.COLUMN_LOST_LEASES, 1),
+    "leaseless_ms_per_month": (c.COLUMN_LEASELESS_MS, NS_PER_MS),
+}
+"""The column for each of these figures of an `Expectation`, and its value for one unit."""
 
 
 class SteadyOutcome(NamedTuple):
@@ -136,6 +142,14 @@ class Tally(NamedTuple):
     def column_per_month(self, column: int) -> float:
         return sum(outcome.columns[column] for outcome in self.outcomes) / self.months
 
+    def raised(self, estimate: Expectation) -> Expectation:
+        """Raise the time without a leader and the lost leases to those of this run."""
+        totals: dict[str, Any] = {}
+        for name, (column, unit) in _TOTALS.items():
+            if (estimated := getattr(estimate, name)) is not None:
+                totals[name] = max(estimated, self.column_per_month(column) / unit)
+        return dataclasses.replace(estimate, **totals)
+
 
 class PlainRun:
     """The plain runs of one steady cluster, with its own events.
@@ -146,21 +160,22 @@ class PlainRun:
 
     def __init__(self, cluster: Scenario) -> None:
         self._trials = SteadyTrials(cluster)
-        self._budget = _SHARE * work_budget(self._trials)
+        self._budget = work_budget(self._trials)
         work = work_per_month(cluster, self._trials.config, self._trials.event_cost)
         self.affordable_months = min(self._budget / work, _TRIALS_MAX * MONTHS)
-        self._tallies: dict[tuple[float, int], Tally] = {}
+        self._tallies: dict[tuple[float, int, int], Tally] = {}
 
-    def tally(self, months: float, wanted_elections: int) -> Tally:
+    def tally(self, months: float, wanted_elections: int, trials_min: int = 1) -> Tally:
         """Simulate up to this time, or less if that is too costly or has enough elections."""
-        arguments = min(months, self.affordable_months), max(wanted_elections, _ELECTIONS_MIN)
+        months = min(months, self.affordable_months)
+        count = min(max(math.floor(months / _TRIAL_MONTHS), trials_min), _TRIALS_MAX)
+        arguments = months, count, max(wanted_elections, _ELECTIONS_MIN)
         if arguments not in self._tallies:
             self._tallies[arguments] = self._simulate(*arguments)
         return self._tallies[arguments]
 
-    def _simulate(self, months: float, wanted_elections: int) -> Tally:
-        count = min(max(math.floor(months / _TRIAL_MONTHS), 1), _TRIALS_MAX)
-        events_max = self._trials.simulated_events + OVERRUN_MAX * self._budget
+    def _simulate(self, months: float, count: int, wanted_elections: int) -> Tally:
+        events_max = self._trials.simulated_events + _OVERRUN_MAX * self._budget
         tally = Tally([], 0.0)
         for fraction in _FIRST_FRACTIONS:
             events_before = self._trials.simulated_events

@@ -12,7 +12,6 @@ from raftfast._util.wording import counted, time
 from raftfast.errors import RaftfastError
 from raftfast.scenarios.scenario import Scenario
 from .cluster import measure_cluster
-from .confirming_run import FIRST_HEARTBEATS, GROWTH
 from .faults import Faults
 from .plain_run import SteadyTrials
 from .stalls import has_slow_writes
@@ -21,6 +20,8 @@ _CHANGE_MAX = 0.1
 EVENTS_MAX = 1e8
 """The budget of a saved scenario with writes, which takes the compiled engine about 15 s."""
 _PILOT_EVENTS = 1e5  # This many events outweigh the start of a trial.
+_FIRST_HEARTBEATS = 2000  # The length of the first trial that counts them.
+_GROWTH = 4
 _TRIALS_MIN = 10  # With fewer trials, an interval or a check would say almost nothing.
 
 
@@ -103,11 +104,11 @@ def _shortened(scenario: Scenario, advised: Scenario) -> SavedScenario:
 
 
 def _events_per_ms(scenario: Scenario) -> float:
-    duration_ms = FIRST_HEARTBEATS * scenario.timeouts.heartbeat_ms
+    duration_ms = _FIRST_HEARTBEATS * scenario.timeouts.heartbeat_ms
     while True:
         trials = SteadyTrials(scenario)
         trials.run(0, ns(duration_ms))
         events = trials.work * trials.event_weight
         if events >= _PILOT_EVENTS or duration_ms >= scenario.stop.horizon_ms:
             return events / duration_ms
-        duration_ms = min(GROWTH * duration_ms, scenario.stop.horizon_ms)
+        duration_ms = min(_GROWTH * duration_ms, scenario.stop.horizon_ms)

@@ -19,14 +19,15 @@ from raftfast.scenarios.diagnostics.running_cluster import (
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import LINKS, SERVERS
 from .hazards import network_may_depose
+from .network import Network
 from .plain_run import SteadyOutcome, SteadyTrials, work_budget
-from .precision import QUICK, ROUGH
+from .precision import DEFAULT, QUICK, ROUGH, Precision
 from .rate import MonthlyRate
 from .stalls import MONTH_MS, steady
-from .trials import LongTrials
 
 _RETURNS = 40  # The number of returns that are simulated, if the budget lasts.
 _RETURNS_MIN = 8
+_BUDGETS = 4  # The returns together may cost this many plain runs.
 _QUIET_GAPS = 30
 """The elections have ended if there is none for this many of the usual gaps between them."""
 _GROWTH = 3
@@ -66,8 +67,15 @@ def find_self_ending(cluster: Scenario, crashes_per_month: float) -> SelfEnding 
         return None
     if may_escape_loss(cluster):
         return _lossy_leaders(cluster)
-    rate = LongTrials(cluster, [], crashes_per_month).rate(ROUGH)
+    rate = _network_rate(cluster, crashes_per_month, DEFAULT, ROUGH)
     return _simulated_returns(cluster, rate.from_network) if rate.from_network else None
+
+
+def _network_rate(
+    cluster: Scenario, crashes_per_month: float, precision: Precision, size: int
+) -> MonthlyRate:
+    network = Network(cluster, crashes_per_month)
+    return network.rate(network.trials([], precision).rate(size), size)
 
 
 def _lossy_leaders(cluster: Scenario) -> SelfEnding:
@@ -80,7 +88,7 @@ def _lossy_leaders(cluster: Scenario) -> SelfEnding:
     everywhere = cluster.replace(**{LINKS: [], "network.loss": max(losses), "writes_per_s": 0})
     if not network_may_depose(everywhere):
         return SelfEnding(settled, 0.0, 0.0)
-    while_leading = LongTrials(everywhere, [], precision=QUICK).rate(QUICK.size).value
+    while_leading = _network_rate(everywhere, 1.0, QUICK, QUICK.size).value
     # The former leader cannot win the election after its crash, whereas a deposed leader can.
     first_chance = lossy / (len(losses) - 1)
     later_chance = lossy / len(losses)
@@ -92,7 +100,7 @@ def _simulated_returns(cluster: Scenario, per_month: float) -> SelfEnding | None
     keys = {"cluster.leader": None, "writes_per_s": 0}
     trials = SteadyTrials(steady(cluster, [], MONTH_MS).replace(**keys))
     usual_gap_ns = ns(MONTH_MS / max(per_month, 1))
-    budget = work_budget(trials)
+    budget = _BUDGETS * work_budget(trials)
     if _RETURNS_MIN * 2 * _QUIET_GAPS * usual_gap_ns * trials.work_per_ns > budget / 2:
         return None
     outcomes: list[SteadyOutcome] = []

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from raftfast import engine
 from raftfast.scenarios.strategies.named_strategies import is_code, timeouts_strategy_name
 from raftfast.sweeps.specs.spec import Spec
-lazy from raftfast.runs.long_run.hazards import has_spikes
+lazy from raftfast.runs.long_run.hazards import network_may_depose
 from .meta_table import STALL_COLUMNS, StallRecord
 from .store import Store
 
@@ -23,7 +23,7 @@ _EXPORTED_POINTS_MAX = 400
 """This many rough measurements take the compiled engine a few seconds."""
 _SLOW_DIVISOR = 8
 """A measurement is at least this much slower if it is precise or interpreted, or if it has slow
-writes or latency spikes."""
+writes, or loss or delays that may depose a leader."""
 _MISSING = [math.nan] * len(STALL_COLUMNS)
 
 Measure = Callable[[Sequence[int]], Iterator[dict[int, StallRecord | str]]]
@@ -102,14 +102,14 @@ class StallColumns:
         # Count all points, because the result must not depend on what earlier queries have stored.
         has_writes = any(kind.scenario.writes_per_s for kind in self.spec.kinds)
         is_interpreted = engine.name() == engine.PYTHON
-        slowdowns = has_writes, not allows_rough(self.spec), is_interpreted, self._has_spikes()
+        slowdowns = has_writes, not allows_rough(self.spec), is_interpreted, self._has_gaps()
         return bool(self.spec.size <= _EXPORTED_POINTS_MAX / _SLOW_DIVISOR ** sum(slowdowns))
 
-    def _has_spikes(self) -> bool:
+    def _has_gaps(self) -> bool:
         if self.spec.size > _EXPORTED_POINTS_MAX:
             return False  # The sweep is too large anyway.
         (points,) = self._store.columns(["point"])  # Only finished points are certainly valid.
-        return any(has_spikes(self.spec.simulated(point)) for point in points)
+        return any(network_may_depose(self.spec.simulated(point)) for point in points)
 
     @cached_property
     def contenders(self) -> dict[int, list[float]]:

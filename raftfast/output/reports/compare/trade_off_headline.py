@@ -45,10 +45,10 @@ class TradeOff:
         if is_sooner:
             sooner = f"{name} fails over {_gain(first, other, MEAN)} sooner than {other_name}"
             if rates_differ:
-                return f"{sooner}, with {_rates(first, other)}{_spikes(first, other)}."
+                return f"{sooner}, with {_rates(first, other)}."
             return f"{sooner}, and the needless elections do not clearly differ."
         if rates_differ:
-            rates = f"{_rates(first, other)} with {other_name}{_spikes(first, other)}"
+            rates = f"{_rates(first, other)} with {other_name}"
             return f"{name} has {rates}, and the mean failovers do not clearly differ."
         return ""
 
@@ -69,9 +69,3 @@ def _gain(first: Price, other: Price, figure: str) -> str:
 def _rates(first: Price, other: Price) -> str:
     own, others = (price.expectation.needless_per_month for price in (first, other))
     return rates_instead(own, others, "needless election")
-
-
-def _spikes(*prices: Price) -> str:
-    """Spikes can only add elections, so they put only the lower rate in doubt."""
-    calmer = min(prices, key=lambda price: price.expectation.needless_per_month)
-    return ", apart from latency spikes" if calmer.omits_spikes else ""

@@ -11,7 +11,7 @@ from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems
 from raftfast.sweeps.analysis.decision.regret import Preference
 from raftfast.sweeps.cluster_runs import Task, measuring
 from raftfast.sweeps.point_judge import PointJudge, Stage
-from .confirmation import Confirmation, plan_confirmation
+from .confirmation import conditions_to_confirm
 from .knowledge import RATE, Knowledge
 from .measurements import Measurements
 from .questions import Need, Topic
@@ -43,8 +43,6 @@ def answer(
         cell = need.row, need.column
         if need.topic == Topic.CLUSTER:
             known.record(cell, need.stage, result)
-            if need.stage == Stage.CONFIRMED:
-                known.shares[cell] = need.share
         elif need.topic == Topic.TRIALS:
             assert known.setup.bounds is not None
             known.setup.bounds.sharpen(cell, need.stage, *result)
@@ -66,7 +64,7 @@ def _task(known: Knowledge, need: Need) -> Task:
         return measuring(point, need.stage)  # An export has the same task.
     is_limited = need.stage == Stage.CONFIRMED and known.needless_max < math.inf
     limit = known.needless_max if is_limited else NEEDLESS_MAX
-    return measuring(point, need.stage, limit, need.share, longest_ms)
+    return measuring(point, need.stage, limit, longest_ms)
 
 
 def _apply_rules(known: Knowledge, problems: ConfigurationProblems, row: int) -> None:
@@ -86,12 +84,14 @@ def _preference(
     return Preference(problems.margin_ms(row), label)
 
 
-def _confirmation(known: Knowledge, judge: PointJudge, row: int) -> Confirmation:
+def _confirmation(known: Knowledge, judge: PointJudge, row: int) -> list[int]:
+    if known.setup.needs_figures:  # The winner's rates are precise anyway.
+        return []
     points = known.setup.grid.points[row].tolist()
     columns = [column for column in known.required_columns if known.is_usable[row, column]]
     clusters = {column: judge.cluster(points[column]) for column in columns}
     rates = dict(enumerate(np.nan_to_num(known.values[row, :, RATE]).tolist()))
-    return plan_confirmation(clusters, rates, are_rates_precise=known.setup.needs_figures)
+    return conditions_to_confirm(clusters, rates)
 
 
 def _measure_current_leases(

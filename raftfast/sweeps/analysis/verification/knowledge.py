@@ -32,7 +32,6 @@ from raftfast.sweeps.analysis.recommendation import Checked, LostLeases
 from raftfast.sweeps.point_judge import Stage, stall_values
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from .clusters import Clusters
-from .confirmation import Confirmation
 from .dominance import Dominance
 from .measurements import is_open
 from .trial_bounds import Cell, Rows, TrialBounds
@@ -95,7 +94,6 @@ class Knowledge:
         stages: The highest `Stage` of each cell, up to PRECISE.
         values: The STALL_COLUMNS of each measured cell, along a third axis.
         confirmed: The evidence of the stage CONFIRMED.
-        shares: The share of the budget that each confirming run has had.
         failures: The measured failures of each row, by their column.
         inherited: The stage of the failure that each cell has inherited, or NONE.
         failed_columns: The number of failures in each column.
@@ -125,8 +123,7 @@ class Knowledge:
         self.values = np.full((*shape, len(STALL_COLUMNS)), np.nan)
         self.is_open = np.zeros(shape, dtype=bool)
         self.confirmed: dict[Cell, Evidence] = {}
-        self.shares: dict[Cell, float] = {}
-        self.confirmations: dict[int, Confirmation] = {}
+        self.confirmations: dict[int, list[int]] = {}
         self.probed: set[Cell] = set()
         self.failures: dict[int, dict[int, Evidence]] = {}
         self.inherited = np.zeros(shape, dtype=np.int8)
@@ -350,10 +347,7 @@ class Knowledge:
         confirmed = self.confirmed.get(cell)
         if confirmed is None:
             return latest
-        has_news = (confirmed.run and confirmed.run.elections) or not confirmed.meets(
-            self.needless_max
-        )
-        if has_news or self.stage(cell) < Stage.PRECISE:
+        if not confirmed.meets(self.needless_max) or self.stage(cell) < Stage.PRECISE:
             return confirmed
         return latest if latest.expectation else None
 

@@ -19,19 +19,10 @@ from raftfast import engine
 from raftfast._util.type_aliases import Bools, Floats, Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Evidence
-from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.statistics.metric import Metric
-from raftfast.sweeps.cluster_runs import ClusterRuns, Task, exporting, measuring
+from raftfast.sweeps.cluster_runs import ClusterRuns, Task, measuring
 from raftfast.sweeps.filters import Condition
-from raftfast.sweeps.point_judge import (
-    EXPORTED_SHARES,
-    PointJudge,
-    Stage,
-    stall_outcome,
-    stall_values,
-    stored_evidence,
-    with_run_of,
-)
+from raftfast.sweeps.point_judge import PointJudge, Stage, stall_outcome, stored_evidence
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.stalling_clusters import EqualClusters
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS, StallRecord
@@ -112,18 +103,9 @@ class Measurements:
         with ClusterRuns(self.judge, self._jobs, progress, dict(self._known)) as runs:
             runs.total = len(points)
             for batch in batched(points, _STORED_AT_ONCE, strict=False):
-                tasks = [self._exporting(point, stage) for point in batch]
+                tasks = [self._shared(measuring(point, stage)) for point in batch]
                 results = zip(batch, runs.results(tasks), strict=True)
                 yield {point: stall_outcome(evidence, stage) for point, evidence in results}
-
-    def with_spikes(self, points: Sequence[int]) -> dict[int, list[float]]:
-        """Return precise stall metrics, with the short confirming run of a rough export."""
-        share = EXPORTED_SHARES[Stage.ROUGH]
-        confirming = [measuring(point, Stage.CONFIRMED, NEEDLESS_MAX, share) for point in points]
-        confirmed = self.results(confirming)
-        precise = self.results([measuring(point, Stage.PRECISE) for point in points])
-        combined = map(with_run_of, confirmed, precise)
-        return dict(zip(points, map(stall_values, combined), strict=True))
 
     def deciding_values(
         self, constraint: Condition, points: Sequence[int], progress: Progress | None = None
@@ -135,7 +117,7 @@ class Measurements:
         values = np.reshape(self._stalls.values(rough), (-1, len(STALL_COLUMNS)))
         doubtful = list(compress(rough, is_open(constraint, values)))
         with self.session(progress):
-            results = self.results([self._exporting(point, Stage.PRECISE) for point in doubtful])
+            results = self.results([measuring(point, Stage.PRECISE) for point in doubtful])
         metric = Metric.of(constraint.column).column
         names = metric, f"{metric}.low", f"{metric}.high"
         cells: dict[int, dict[str, float | None]] = {}
@@ -144,27 +126,20 @@ class Measurements:
             cells[point] = dict(zip(names, numbers, strict=True))
         return cells
 
-    def _exporting(self, point: int, stage: Stage) -> Task:
-        """Return the task for a point's columns. Without spikes, a search's result serves."""
-        searched = self._shared(measuring(point, stage))
-        if searched.name in self._known and not self.judge.has_spikes(point):
-            return searched
-        return self._shared(exporting(point, stage))
-
     def _recalled(self, task: Task, record: StallRecord | None) -> Any:
         """Return a task's result if an earlier query or an export has it, and otherwise None."""
         if task.name in self._known or record is None:
             return self._known.get(task.name)
         is_same = task == measuring(task.point, Stage.ROUGH if record.is_rough else Stage.PRECISE)
-        # The columns lack the clients' lost leases, and include the elections from spikes.
+        # The columns lack the clients' lost leases.
         has_leases = self.judge.spec.table("clients", task.point).lease != "none"
-        if not is_same or has_leases or self.judge.has_spikes(task.point):
+        if not is_same or has_leases:
             return None
         return stored_evidence(record.values)
 
     def _shared(self, task: Task) -> Task:
         """Let the points that have the same running cluster share a measurement."""
-        if task.function not in (PointJudge.measure, PointJudge.exported):
+        if task.function is not PointJudge.measure:
             return task
         return task._replace(point=self._equal.first(task.point))
 
@@ -173,7 +148,7 @@ class Measurements:
         codes = self.judge.spec.parts.codes.values()
         hashes = sorted(code.current_hash() for code in codes if code.is_python)
         faults = msgspec.json.encode(self.judge.faults).decode()
-        # The length of a confirming run depends on the backend.
+        # The length of a plain run depends on the backend.
         return [VERSION, self._file.fingerprint, faults, engine.name(), *hashes]
 
     @cached_property

@@ -13,7 +13,6 @@ from typing import NamedTuple
 import numpy as np
 
 from raftfast._util.type_aliases import Bools, Floats
-from raftfast.runs.long_run.hazards import SPIKES
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, safest_of
 from raftfast.sweeps.analysis.listed_rows import (
@@ -25,7 +24,6 @@ from raftfast.sweeps.analysis.listed_rows import (
 from raftfast.sweeps.analysis.next_sweep import explained_rejection
 from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from raftfast.sweeps.point_judge import Stage
-from .confirmation import longer_share
 from .knowledge import RATE, Knowledge
 
 _WASTE_DIVISOR = 8
@@ -58,7 +56,6 @@ class Need(NamedTuple):
 
     Attributes:
         is_of_rival: Whether it concerns the winner, and not the leaders.
-        share: A confirming run's share of the budget.
     """
 
     topic: Topic
@@ -66,7 +63,6 @@ class Need(NamedTuple):
     column: int = 0
     stage: Stage = Stage.NONE
     is_of_rival: bool = False
-    share: float = 1.0
 
     @property
     def kind(self) -> Hashable:
@@ -298,22 +294,7 @@ def _winner_needs(known: Knowledge, row: int) -> list[Need]:
     if not needs and not setup.has_stalls:  # Stall metrics time a failover until its leader lasts.
         columns = (one for one in setup.clusters.with_faults if (row, one) not in known.probed)
         needs = [Need(Topic.LEADER, row, column) for column in columns]
-    needs = needs or _confirmation_needs(known, row, known.required_columns)
-    return needs or _longer_run_needs(known, row)
-
-
-def _longer_run_needs(known: Knowledge, row: int) -> list[Need]:
-    """Of many rows, one will pass a short run with spikes by luck, so lengthen the winner's."""
-    needs = []
-    for column in known.required_columns:
-        evidence = known.confirmed.get((row, column))
-        if not (evidence and evidence.open_run and SPIKES in evidence.open_run.causes):
-            continue
-        has_failures = column in known.unconfirmed_columns
-        if share := longer_share(known.shares[row, column], has_failures=has_failures):
-            needs.append(Need(Topic.CLUSTER, row, column, Stage.CONFIRMED, share=share))
-    likely_failures = [need for need in needs if need.column in known.unconfirmed_columns]
-    return likely_failures or needs
+    return needs or _confirmation_needs(known, row, known.required_columns)
 
 
 def _confirmation_needs(known: Knowledge, row: int, columns: Iterable[int]) -> list[Need]:
@@ -323,11 +304,8 @@ def _confirmation_needs(known: Knowledge, row: int, columns: Iterable[int]) -> l
         return []
     if row not in known.confirmations:
         return [Need(Topic.HAZARDS, row)]
-    due = [one for one in known.confirmations[row].columns if one in wanted]
-    needs = _cells(known, row, due, Stage.CONFIRMED)
-    if needs and known.setup.needs_figures:  # The file keeps a confirmed rate with precise times.
-        needs = _cells(known, row, due, Stage.PRECISE) or needs
-    return needs
+    due = [one for one in known.confirmations[row] if one in wanted]
+    return _cells(known, row, due, Stage.CONFIRMED)
 
 
 def _shown(
@@ -410,8 +388,7 @@ def _cells(known: Knowledge, row: int, columns: Iterable[int], stage: Stage) -> 
     """Ask for a stage in those of these conditions that have results, and lack that stage."""
     usable = [int(column) for column in columns if known.is_usable[row, column]]
     if stage == Stage.CONFIRMED:
-        share = known.confirmations[row].share
         due = [column for column in usable if (row, column) not in known.confirmed]
-        return [Need(Topic.CLUSTER, row, column, stage, share=share) for column in due]
+        return [Need(Topic.CLUSTER, row, column, stage) for column in due]
     due = [column for column in usable if known.stage((row, column)) < stage]
     return [Need(Topic.CLUSTER, row, column, stage) for column in due]

@@ -2,7 +2,7 @@
 
 Run `python bench/event_costs.py [CLUSTERS [SEED]]`. It counts the events that the event loop still
 simulates in each cluster, and prints the factors whose prices come closest to these fractions.
-The factors decide the length of a confirming run, so a change of them moves estimates.
+The factors decide the length of a plain run, so a change of them moves estimates.
 """
 
 import random

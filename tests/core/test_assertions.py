@@ -179,14 +179,14 @@ def random_episodes(rng, player, scenario):
     kinds = [constants.FAULT_CRASH, constants.FAULT_PAUSE, constants.FAULT_ISOLATE]
     if scenario.scenario.writes_per_s:
         kinds.append(constants.FAULT_DISK_STALL)
-    if scenario.network.loss and scenario.cluster.nodes > 1:
-        kinds += [constants.LOST_REQUESTS, constants.LOST_RESPONSES]
+    if scenario.network.ordered and scenario.cluster.nodes > 1:
+        kinds += [constants.HELD_REQUESTS, constants.HELD_RESPONSES]
+    if not scenario.node.process_ms.is_nothing:
+        kinds.append(constants.SLOW_STEP)
     rng.shuffle(kinds)
     lengths_ns = [rng.randrange(2 * player.timeout_ns) for _ in kinds]
     planned = episodes(kinds, np.zeros(len(kinds)), lengths_ns)
-    is_burst = np.isin(kinds, [constants.LOST_REQUESTS, constants.LOST_RESPONSES])
-    planned[is_burst, constants.EPISODE_LENGTH] = rng.randint(1, 12)
-    planned[is_burst, constants.EPISODE_LINKS] = scenario.cluster.nodes - 1
+    planned[:, constants.EPISODE_LINKS] = scenario.cluster.nodes - 1
     return planned
 
 

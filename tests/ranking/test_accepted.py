@@ -123,10 +123,8 @@ def test_the_lease_grows_with_a_range_that_is_given_as_a_key(preset):
     assert "No value that the system accepts" not in text_of(board)
 
 
-@pytest.mark.parametrize(("work", "is_cut_short"), [(5e6, False), (1e5, True)])
-def test_a_row_has_the_confirming_run_of_its_own_timeouts(monkeypatch, work, is_cut_short):
-    # The accepted values have rarer heartbeats than the factor, so their run is cheaper.
-    monkeypatch.setattr("raftfast.runs.long_run.plain_run._WORK", work)
+def test_a_row_meets_the_limit_with_the_spikes_at_its_own_timeouts():
     spikes = {"p50": 2.5, "p99": 47}
-    (row,) = ranked("logcabin", latency=spikes, fixed_parameters=True, trials=200).rows()
-    assert ("cannot rule out" in (row["omissions"] or "")) == is_cut_short
+    board = ranked("logcabin", latency=spikes, fixed_parameters=True, trials=200)
+    assert board.rows()[0]["omissions"] is None
+    assert 0.1 < raftfast.run(board.scenario(), 1, stalls="own").expectation.needless_per_month < 2

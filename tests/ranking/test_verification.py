@@ -114,20 +114,19 @@ def test_a_strategy_that_reads_its_history_is_verified_for_a_stated_time(name):
     assert "not guaranteed" not in text
 
 
-def test_a_confirming_run_that_is_cut_short_puts_the_rate_in_doubt_but_not_the_place():
+def test_timeouts_that_are_fitted_to_spikes_pass_their_verification():
     spiky = {"preset": "paper", "cluster.nodes": 3, "network.latency_ms": {"lognormal": [5, 1.2]}}
-    board, text = ranked("uniform", scenario=spiky)
+    board, _ = ranked("uniform", scenario=spiky)
     assert board.standings[0].verdict == "passed"
-    assert text.count("latency spikes, which cannot rule out") == 1
 
 
-def test_a_timeout_below_the_usual_latency_is_not_blamed_on_spikes():
+def test_a_timeout_below_the_usual_latency_contradicts_the_fit():
     small = raftfast.Scenario.of("paper", nodes=3, latency=(1, 5))
     board, _ = ranked("uniform", scenario=small, verify=False)
     (fit,) = board.standings[0].fits.values()
     hasty = next(iter(board.environments.values())).with_strategy("1 if u < 0.01 else uniform_ms")
     found = verification.audit("hasty", hasty, fit, limit=1, events=1e5)
-    assert found.is_restless and not found.has_spikes
+    assert found.is_restless and found.contradicts
 
 
 @pytest.mark.parametrize("pre_vote", ["off", "on"])

@@ -15,7 +15,6 @@ from raftfast.checks.evaluation import own_cluster
 from raftfast.checks.templates import timeout_gate
 from raftfast.cli import main
 from raftfast.runs.long_run import judge
-from tests.support.invented_sweeps import spike_run
 
 pytestmark = [
     pytest.mark.usefixtures("in_tmp_path", "untimed_checks"),
@@ -84,25 +83,13 @@ def test_a_missing_baseline_is_not_blamed_for_an_unchecked_limit():
     assert "(there is no baseline)" not in report
 
 
-@pytest.mark.parametrize(
-    ("elections", "months", "code", "status"),
-    [(0, 0.1, 0, "ok"), (1, 0.1, 4, "undecided"), (3, 0.1, 3, "breached"), (0, 0, 4, "unchecked")],
-)
-def test_the_search_for_spikes_decides_the_status(elections, months, code, status, monkeypatch):
-    run = spike_run(elections, months)
-    monkeypatch.setattr("raftfast.runs.long_run.judge.confirming_run", lambda *_: run)
-    exit_code, result = checked(scale=3, **ORDERED_SPIKES)
-    assert (exit_code, result.status) == (code, status)
-    assert ("caused no election in 3 days" in result.words) == (status == "ok")
-
-
 @pytest.mark.slow
-def test_the_elections_of_stalls_and_of_spikes_add_up(monkeypatch):
-    monkeypatch.setattr(
-        "raftfast.runs.long_run.judge.confirming_run", lambda *_: spike_run(30, 1.0)
-    )
-    code, result = checked(40, scale=3, pre_vote="on", **ORDERED_SPIKES, **pauses(3000))
-    assert (code, result.value) == (3, pytest.approx(60, abs=3))
+def test_the_elections_of_stalls_and_of_spikes_add_up():
+    spikes = {"latency": {"mixture": [[1 - 1e-7, 2], [1e-7, 3000]]}, "ordered": True}
+    _, alone = checked(**spikes)
+    code, result = checked(40, **spikes, **pauses(3000))
+    assert alone.value > 15
+    assert (code, result.value) == (3, pytest.approx(alone.value + 30, rel=0.1))
 
 
 def test_history_says_that_it_cannot_track_the_rate():
@@ -193,14 +180,11 @@ def test_init_writes_no_limit_that_would_be_unchecked(capsys):
 
 
 @pytest.mark.slow
-def test_init_writes_no_limit_that_the_search_for_spikes_would_breach(monkeypatch):
-    monkeypatch.setattr(
-        "raftfast.runs.long_run.judge.confirming_run", lambda *_: spike_run(30, 0.1)
-    )
-    event = '{do="pause",who="leader",every_ms="1 day",for_ms=3000}'
-    spikes = ["-platency={lognormal=[3,1]}", "-pordered=true"]
-    own, *_ = generated_limits(f"-pevent=[{event}]", "-pscale=3", *spikes)
-    assert 600 < float(own.removeprefix("<=")) < 1000
+def test_init_writes_no_limit_that_spikes_would_breach():
+    spikes = {"latency": {"lognormal": [3, 1]}, "ordered": True}
+    own, *_ = generated_limits("-platency={lognormal=[3,1]}", "-pordered=true")
+    code, result = checked(float(own.removeprefix("<=")), **spikes)
+    assert (code, result.status) == (0, "ok") and result.value > 10
 
 
 @pytest.mark.slow

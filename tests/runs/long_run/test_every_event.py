@@ -184,7 +184,7 @@ def test_events_cost_time_without_a_leader_and_leases():
         (LASTING, 'the single "isolate" event of server 2 is never undone'),
     ],
 )
-@pytest.mark.follows("with the same")
+@pytest.mark.follows("read leader_changes")
 def test_a_rate_that_was_not_measured_is_never_stable(event, reason):
     short_pauses = PAUSES | {"for_ms": 50}
     save(short_pauses, event, **{"stop.on": "followed"})

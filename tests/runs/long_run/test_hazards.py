@@ -2,15 +2,11 @@
 
 import pytest
 
-from raftfast import InputError, RunError, Scenario
-from raftfast.output.reports.confirming_runs import run_caveats
-from raftfast.runs.long_run.confirming_run import confirming_run
+from raftfast import InputError, Scenario
 from raftfast.runs.long_run.evidence import Effort
-from raftfast.runs.long_run.hazards import Hazards, find_hazards, missed_causes, network_may_depose
+from raftfast.runs.long_run.hazards import Hazards, find_hazards, network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.plain_run import SteadyTrials
 from raftfast.runs.long_run.precision import QUICK
-from raftfast.runs.long_run.rate import NO_ELECTIONS, ConfirmingRun
 from raftfast.runs.margins import margin_ms
 from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios.strategies.named_strategies import all_strategies
@@ -93,7 +89,7 @@ def test_long_timeouts_are_harmless_only_if_they_are_proven(strategy, is_harmles
     ("keys", "causes"),
     [
         ({"loss": 0.2}, ()),
-        ({"loss": 0.2, "transport": "tcp"}, ()),  # The estimate forces the silences.
+        ({"loss": 0.2, "transport": "tcp"}, ()),  # Silences have their own bound.
         ({"loss": 0.2, "transport": "tcp", "thin_streams": False}, ("message loss",)),
         ({"link": [{"from": 0, "to": 1, "loss": 0.9}]}, ("message loss",)),
         ({"election": (150, 300), **DISK, "writes_block": "nothing"}, ()),
@@ -106,22 +102,8 @@ def test_the_hazards_of_loss_and_writes(keys, causes):
 
 def test_the_four_harshest_conditions_cover_each_cause():
     hazards = {i: Hazards(0, i, 0) for i in range(8)} | {8: Hazards(0, 0, 1), 9: Hazards(5, 0, 0)}
-    assert harshest_conditions(hazards, {2: 0.5, 0: 0.9}) == [7, 8, 2, 6]
-    assert harshest_conditions({9: hazards[9]}, {}) == []
-
-
-@pytest.mark.parametrize(
-    ("keys", "causes"),
-    [
-        (DISK, ()),
-        (LOSS, ()),
-        ({**LOSS, "check_quorum": True}, ("message loss",)),
-        ({**SPIKES, **DISK}, ("latency spikes",)),
-        ({**SPIKES, "ordered": False}, ()),  # The next heartbeat overtakes the late one.
-    ],
-)
-def test_a_confirming_run_looks_only_for_what_the_estimate_can_miss(keys, causes):
-    assert missed_causes(cluster(election=(150, 300), **keys)) == causes
+    assert harshest_conditions(hazards, {2: 0.5, 0: 0.9}) == [7, 8, 9, 2]
+    assert harshest_conditions({0: hazards[0]}, {}) == []
 
 
 @pytest.mark.parametrize(
@@ -151,15 +133,3 @@ def test_the_highest_harmless_loss_causes_no_elections(name):
     clusters = [Scenario.of(name, nodes=3, loss=loss) for loss in losses]
     *_, highest = (one for one in clusters if not network_may_depose(one))
     assert ClusterJudge(highest, 1, QUICK).measure(Effort.ROUGH).rate.value < 0.01
-
-
-def test_only_a_run_that_was_cut_short_needs_a_caveat(monkeypatch):
-    def fail(*_):
-        raise RunError("too many terms")
-
-    assert run_caveats(ConfirmingRun(1, 3, ("loss",))) == []
-    (caveat,) = run_caveats(ConfirmingRun(0, 0.1, ("loss",), is_cut_short=True))
-    assert "cannot rule out 37 needless elections a month" in caveat
-    monkeypatch.setattr(SteadyTrials, "run", fail)
-    failed = confirming_run(cluster(election=(150, 300), **SPIKES), NO_ELECTIONS, 1, 1)
-    assert run_caveats(failed) == ["The confirming run with your latency spikes failed."]

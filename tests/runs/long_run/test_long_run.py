@@ -11,7 +11,6 @@ from raftfast._util.units import MONTH_DAYS
 from raftfast.core import constants
 from raftfast.runs.long_run import player
 from raftfast.runs.long_run.expectation import failover_metrics
-from raftfast.runs.long_run.hazards import harmless_losses
 from raftfast.runs.long_run.memory import forgets_stalls
 from raftfast.runs.long_run.precision import Precision
 from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
@@ -103,11 +102,9 @@ def test_a_full_simulation_has_the_same_elections_and_outages(keys):
         pytest.param({"network.loss": 0.2}, marks=pytest.mark.slow),
     ],
 )
-def test_loss_alone_causes_as_many_elections_as_in_a_full_simulation(keys, monkeypatch):
-    if keys != {"network.loss": 0.2}:  # Rely on the bursts, although elections could be counted.
-        monkeypatch.setattr("raftfast.runs.long_run.trials._SPONTANEOUS_LOSSY_MIN", math.inf)
+def test_loss_alone_causes_as_many_elections_as_in_a_full_simulation(keys):
     lossy = PAPER.replace(**{"network.latency_ms": {"uniform": [1, 5]}, **keys})
-    expected = expectation_for(lossy, (1, (1, 2)), size=1000).needless_per_month
+    expected = raftfast.run(lossy, 1, stalls=(1, (1, 2))).expectation.needless_per_month
     duration_ms = 15 * MONTH_MS / expected
     counted = raftfast.run(steady(lossy, [], duration_ms), 20, jobs=1).samples["leader_changes"]
     assert counted.mean() == pytest.approx(15, rel=0.3)
@@ -253,20 +250,3 @@ def test_only_a_rejected_cluster_without_memory_gets_other_trials(timer, per_day
     assert (quick != usual) == is_shortened
     assert quick.failover_ms == pytest.approx(usual.failover_ms, rel=0.04)
     assert quick.needless_per_month == pytest.approx(usual.needless_per_month, rel=0.1)
-
-
-@pytest.mark.parametrize(
-    "keys",
-    [
-        {"transport": "tcp"},
-        {"link": [{"from": 0, "to": 1, "loss": 0.1}]},
-        {"lease": "pd"},
-        {"strategy": "dynatune"},
-        {"latency_ms": {"lognormal": [5, 1.5]}},
-    ],
-    ids=str,
-)
-def test_lost_heartbeats_count_as_harmless_only_in_plain_clusters(keys):
-    lossy = Scenario.of(None, election_ms=[1050, 2000], latency_ms=25, loss=0.01)
-    assert harmless_losses(lossy) == pytest.approx((0.8 * 1000 - 50) / 50)
-    assert harmless_losses(lossy.replace(**keys)) == 0

@@ -78,19 +78,6 @@ def test_the_interpreted_backend_names_what_it_has_not_measured(monkeypatch):
     assert report("--crashes", "1/month")["expectation"][RATE] > 1
 
 
-@pytest.mark.follows("-p kind=steady -p duration=730h -n 3")
-def test_a_run_that_was_cut_short_names_a_command_for_the_monthly_rate(monkeypatch):
-    def printed(*options):
-        line = ["run", "logcabin", "-p", "nodes=3", "-p", "latency={p50=2.5,p99=47}", *options]
-        return command(*line, "-p", "electionTimeoutMilliseconds=1000", cwd=".").stdout
-
-    assert "cannot rule out" not in words(printed())
-    monkeypatch.setattr("raftfast.runs.long_run.plain_run._WORK", 1e4)
-    options = re.search(r"cannot rule out .* `raftfast run` with (.*? -n 3)", words(printed()))[1]
-    months = json.loads(printed(*options.split(), "--format", "json"))
-    assert months["metrics"]["leader_changes"]["mean"] < 3
-
-
 @pytest.mark.parametrize(("lease_ms", "code"), [(500, 0), (300, 3)])
 def test_repeated_faults_of_followers_do_not_prevent_a_check(lease_ms, code):
     events = [

@@ -7,8 +7,9 @@ from raftfast import Scenario
 from raftfast._util.limits import NS_PER_MS
 from raftfast.core import constants as c
 from raftfast.runs.long_run import collapse, precision
-from raftfast.runs.long_run.confirming_run import confirming_run
-from raftfast.runs.long_run.rate import NO_ELECTIONS, ConfirmingRun, MonthlyRate
+from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.runs.long_run.rate import MonthlyRate
 from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
 from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 from tests.conftest import HAS_COMPILED
@@ -38,15 +39,13 @@ def test_a_collapse_needs_both_the_mean_and_two_trials(fractions, collapses, mon
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="simulates months of a cluster")
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_a_confirming_run_goes_on_until_its_elections_allow_a_verdict(seed):
+def test_a_few_elections_a_month_from_spikes_are_clearly_above_the_limit(seed):
     """Plain runs of this cluster have five elections a month."""
     keys = {"nodes": 3, "latency": {"p50": 10, "p99": 30.1}, "network.ordered": False}
     cluster = Scenario.of("logcabin", electionTimeoutMilliseconds=150, seed=seed, **keys)
-    assert confirming_run(cluster, NO_ELECTIONS, limit=1.0, share=1).interval[0] > 1
+    assert ClusterJudge(cluster, 1).measure(Effort.SETTLED).rate.low > 1
 
 
-def test_a_confirming_run_replaces_only_the_network_part_of_the_interval():
+def test_a_plain_run_replaces_only_the_network_part_of_the_interval():
     estimate = MonthlyRate(5.0, 4.0, 6.0, from_stalls=4.0)
-    rate = estimate.with_run(ConfirmingRun(elections=30, months=1.0, causes=()), limit=1.0)
-    # Garwood's interval for a count of 30 is 20.24 to 42.83.
-    assert rate[:3] == pytest.approx((4 + 30, 3 + 20.24, 5 + 42.83), abs=0.01)
+    assert estimate.with_network(30, 20, 43)[:3] == pytest.approx((34, 3.2 + 20, 4.8 + 43))

@@ -1,12 +1,9 @@
-"""The arithmetic around long runs: rates of stalls and of bursts, and confidence intervals."""
+"""The arithmetic around long runs: rates of stalls, and confidence intervals."""
 
 import numpy as np
 import pytest
 
 from raftfast import Scenario
-from raftfast.core import constants as c
-from raftfast.runs.engine_config import engine_config
-from raftfast.runs.long_run.bursts import Bursts
 from raftfast.runs.long_run.expectation import failover_metrics, half_width, interval_fields
 from raftfast.runs.long_run.stalls import (
     StallRate,
@@ -57,44 +54,3 @@ def test_failovers_have_a_mean_a_slowest_tenth_and_a_percentile():
     names = "failover_ms", "failover_tail_ms", "failover_p99_ms", "failover_ms_ci95_high"
     expected = 500.5, 950.5, 990.01, 500.5 + 2.776 * 0.5**0.5
     assert [found[name] for name in names] == pytest.approx(expected, abs=0.01)
-
-
-@pytest.mark.parametrize(
-    ("protocol", "expected"),
-    [
-        ({"check_quorum": True}, {(c.LOST_REQUESTS, 1)}),
-        ({"pre_vote": "log"}, {(c.LOST_REQUESTS, 1)}),
-        ({"pre_vote": "log", "sticky": "min"}, {(c.LOST_REQUESTS, 4)}),
-        ({"pre_vote": "heartbeat-dead"}, {(c.LOST_REQUESTS, 4)}),
-        ({"pre_vote": "on", "check_quorum": True}, {(c.LOST_REQUESTS, 4), (c.LOST_RESPONSES, 3)}),
-    ],
-)
-def test_a_burst_has_as_many_links_as_it_takes_to_depose_a_leader(protocol, expected):
-    keys = {"cluster.nodes": 6, "network.loss": 0.1, "protocol": protocol}
-    rows = Bursts(engine_config(Scenario.from_dict(keys)), lambda rows: rows).episodes(0, 0)
-    assert {*map(tuple, rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS]].tolist())} == expected
-
-
-def test_one_chance_election_does_not_hide_the_harmful_burst_length():
-    def play(rows):
-        rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 4
-        rows[0, c.EPISODE_CHANGES] = 1
-        return rows
-
-    rows = Bursts(engine_config(Scenario.from_dict({"network.loss": 0.03})), play).episodes(0, 0)
-    assert rows[:, c.EPISODE_LENGTH].max() == 5
-
-
-def test_a_loss_burst_is_weighted_by_its_probability_on_the_link_from_the_leader():
-    def play(rows):
-        rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 3
-        return rows
-
-    link = {"from": 0, "to": [1, 2], "one_way": True, "loss": 0.2}
-    config = engine_config(Scenario.from_dict({"cluster.nodes": 3, "network.link": [link]}))
-    bursts = Bursts(config, play)
-    rows = bursts.episodes(0, 0)
-    # From one message less than does harm, until bursts are a thousand times rarer than that.
-    monthly = np.bincount(rows[:, c.EPISODE_LENGTH], bursts.weights(rows))
-    starts = 2 * 20 * 86_400 * 30.4375
-    assert monthly == pytest.approx([0, 0, *(starts * 0.2**n * 0.8**2 for n in range(2, 8))])

@@ -1,4 +1,4 @@
-"""The budgets of confirming runs and of comparisons do not depend on the shortcuts."""
+"""The budgets of plain runs and of comparisons do not depend on the shortcuts."""
 
 import pytest
 from msgspec.structs import replace

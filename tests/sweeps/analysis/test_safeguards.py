@@ -88,7 +88,7 @@ def test_a_filter_chooses_among_the_rows_without_a_protection():
         assert points.recommend(where="pre_vote=off").setting["timeouts.election_ms.low"] == 150
 
 
-def test_a_confirming_run_with_elections_rejects_its_configuration():
+def test_the_elections_from_spikes_reject_a_configuration():
     keys = {"nodes": 3, "latency": {"p50": 10, "p99": 239.5}, "ordered": False, "seed": 2}
     setting, _ = advice("ratis", {"raft.server.rpc.timeout.min": [150, 600]}, **keys)
     assert setting == {"raft.server.rpc.timeout.min": 600}

@@ -15,14 +15,14 @@ MIRROR = "mirror=low_ms + (high_ms - low_ms) * (1 - u)"
 TAIL = {"latency_ms": {"p50": 1, "p99": 6, "p99.9": 40, "max": 300}, "transport": "tcp"}
 
 
-def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
+def price(name, mean_ms, rate, tail_ms=1500):
     """Each figure has a margin of 3 %."""
     figures = {"failover_ms": mean_ms, "needless_per_month": rate}
     figures |= {"failover_tail_ms": tail_ms, "failover_p99_ms": 2000}
     fields = {"outage_ms_per_month": 0}
     for figure, value in figures.items():
         fields |= interval_fields(figure, value, 0.97 * value, 1.03 * value)
-    return Price(name, Expectation(**fields), None, omits_spikes)
+    return Price(name, Expectation(**fields), None)
 
 
 @pytest.mark.parametrize(
@@ -40,14 +40,13 @@ def price(name, mean_ms, rate, tail_ms=1500, omits_spikes=False):
             "b fails over 16 % sooner than a, and the needless elections do not clearly differ.",
         ),
         (
-            [("a", 1000, 3), ("b", 1001, 2, 1500, True)],
-            "b has 2.0 needless elections a month instead of 3.0 with a, apart from latency "
-            "spikes, and the mean failovers do not clearly differ.",
+            [("a", 1000, 3), ("b", 1001, 2)],
+            "b has 2.0 needless elections a month instead of 3.0 with a, "
+            "and the mean failovers do not clearly differ.",
         ),
         (
-            [("a", 100, 40, 1500, True), ("b", 200, 5, 1500, True), ("c", 300, 1)],
-            "a fails over 50 % sooner than b, with 40 needless elections a month instead of 5.0, "
-            "apart from latency spikes.",
+            [("a", 100, 40), ("b", 200, 5), ("c", 300, 1)],
+            "a fails over 50 % sooner than b, with 40 needless elections a month instead of 5.0.",
         ),
         (
             [("uniform", 168, 19), ("lazy", 203, 15), ("rotating", 139, 22)],

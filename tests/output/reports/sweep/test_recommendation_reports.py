@@ -230,7 +230,7 @@ def test_if_nothing_is_stable_the_closest_configuration_is_named(folder):
 def test_latency_spikes_count_only_if_they_can_matter(folder):
     spiky = "-p latency={lognormal=[10,0.6]}"
     text = words(printed(folder, f"sweep paper -L heartbeat=25,75 {spiky} -n 5000 -v"))
-    assert "Use heartbeat_ms = 25," in text and "with your latency spikes)" in text
+    assert "Use heartbeat_ms = 25," in text and "from latency spikes" in text
     run = printed(folder, f"run paper {spiky} -p kind=steady -p duration=24h -n 1 --format json")
     assert json.loads(run)["metrics"]["leader_changes"]["mean"] > 1
     assert "spikes" not in printed(folder, f"{SWEEP} -L election-timeout=2000,4000 {spiky} -n 100")

@@ -6,26 +6,23 @@ import numpy as np
 import pytest
 
 from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
-from raftfast.runs.long_run.hazards import SPIKES, Hazards
+from raftfast.runs.long_run.hazards import Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.verification import confirmation
 from raftfast.sweeps.analysis.verification.measurements import Measurements
 from raftfast.sweeps.point_judge import PointJudge, Stage, stored_evidence
 from tests.support.invented_sweeps import (
-    CONCLUSIVE,
     HEARTBEAT,
     TIMEOUT,
     UNSTABLE,
     ScriptedRuns,
     clearly_rated,
     clusters_of,
-    confirmed,
     limit,
     rated,
     recommended,
     search_of,
     spec_of,
-    spike_run,
 )
 
 # Configuration i has the points 3i, 3i + 1 and 3i + 2.
@@ -36,7 +33,6 @@ ROWS = np.arange(3)
 @pytest.fixture
 def spikes(monkeypatch):
     monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(1, 0, 0))
-    monkeypatch.setattr(confirmation, "missed_causes", lambda _: ["spikes"])
 
 
 def failed(error):
@@ -159,56 +155,21 @@ def test_a_listed_row_is_measured_although_it_has_inherited_a_failure():
     assert set(found.unstable) == set(range(20))
 
 
-def test_a_plain_run_rejects_only_if_its_rate_exceeds_the_limit(spikes):
-    runs = ScriptedRuns(GRID, plain_runs={0: spike_run(18, 2), 3: spike_run(10, 2)})
-    needless = limit([[0.0] * 3] * 3, bound=5, column=NEEDLESS)
-    found = recommended(GRID, limits=[needless], runs=runs)
-    assert found.winner == 1
-    assert found.unstable == {0: (confirmed(spike_run(18, 2)), 0)}
-    assert needless.estimates.value[:2, 0].tolist() == [9, 5]
-
-
-@pytest.mark.parametrize(
-    ("hazards", "missed", "runs_made"),
-    [((1, 0, 0), ["spikes"], 5), ((0, 0, 1), ["loss"], 4), ((0, 1, 1), [], 0)],
-)
-def test_up_to_four_confirmed_conditions_share_a_budget(monkeypatch, hazards, missed, runs_made):
-    monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(*hazards))
-    monkeypatch.setattr(confirmation, "missed_causes", lambda _: missed)
-    spec = spec_of({TIMEOUT: [1000, 2000], "nodes": [3, 4, 5, 6, 7]})
-    runs = ScriptedRuns(spec, has_stalls=True)
-    assert recommended(spec, runs=runs).winner == 0
-    assert runs.shares == [1 / 4] * runs_made
-
-
-class RareSpikes(ScriptedRuns):
-    """A whole budget lasts for a tenth of a month. `per_month` has the true rates by point."""
-
-    def __init__(self, spec, per_month):
-        super().__init__(spec)
-        self.per_month = per_month
-
-    def _result(self, task):
-        if task.arguments[:1] == (Stage.CONFIRMED,):
-            months = task.arguments[2] / 10
-            elections = int(self.per_month.get(task.point, 0) * months)
-            self.plain_runs[task.point] = spike_run(elections, months)
-        return super()._result(task)
-
-
-@pytest.mark.parametrize(
-    ("per_month", "winner", "longest_share"),
-    [({}, 0, 1), ({0: 15}, 1, 4), ({0: 15, 3: 3}, 2, 4), ({2: 100, 5: 3}, 2, 4)],
-)
-def test_a_winner_has_not_just_passed_a_short_run_by_luck(
-    monkeypatch, per_month, winner, longest_share
-):
-    monkeypatch.setattr(confirmation, "find_hazards", lambda _: Hazards(1, 0, 0))
-    monkeypatch.setattr(confirmation, "missed_causes", lambda _: [SPIKES])
-    runs = RareSpikes(GRID, per_month)
+def test_a_settled_rate_rejects_only_if_it_exceeds_the_limit(spikes):
+    runs = ScriptedRuns(GRID, confirmed={0: rated(9.0), 3: rated(0.9)})
     found = recommended(GRID, runs=runs)
-    assert (found.winner, max(runs.shares)) == (winner, longest_share)
-    assert found.spike_run.months == 0.1  # Only a condition with failures gets more than `run`.
+    assert found.winner == 1
+    assert found.unstable == {0: (rated(9.0), 0)}
+
+
+@pytest.mark.parametrize(("has_stalls", "count"), [(False, 4), (True, 0)])
+def test_up_to_four_conditions_are_confirmed_unless_their_rates_are_precise(
+    spikes, has_stalls, count
+):
+    spec = spec_of({TIMEOUT: [1000, 2000], "nodes": [3, 4, 5, 6, 7]})
+    runs = ScriptedRuns(spec, has_stalls=has_stalls)
+    assert recommended(spec, runs=runs).winner == 0
+    assert [stage for _, stage in runs.tasks].count(Stage.CONFIRMED) == count
 
 
 def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
@@ -216,19 +177,6 @@ def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
     hazards = {column: Hazards(*rate) for column, rate in enumerate(rates)}
     assert confirmation.harshest_conditions(hazards, {0: 0.9, 5: 0.5}) == [3, 4, 5, 2]
     assert confirmation.harshest_conditions(hazards, {}) == [3, 4, 2, 1]
-
-
-@pytest.mark.parametrize(
-    ("weaker", "stronger"),
-    [
-        pytest.param(spike_run(0, 2), CONCLUSIVE, id="inconclusive"),
-        pytest.param(spike_run(0, 1), spike_run(0, 2), id="shorter"),
-        pytest.param(spike_run(1, 2), spike_run(0, 1), id="more elections"),
-    ],
-)
-def test_the_run_that_leaves_the_most_doubt_is_reported(spikes, weaker, stronger):
-    runs = ScriptedRuns(GRID, plain_runs={0: weaker, 2: stronger})
-    assert recommended(GRID, runs=runs).spike_run == weaker
 
 
 @pytest.mark.parametrize(

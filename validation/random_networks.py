@@ -25,11 +25,35 @@ ELECTIONS = 80
 ELECTIONS_MIN = 30
 FACTOR_MAX = 3
 _SEARCH_STEPS = 9
-PRESETS = (
-    "paper etcd etcd-3.4 etcd-2.3 consul nomad logcabin tikv braft clickhouse-keeper cockroachdb "
-    "dragonboat jraft kafka mongodb nats nuraft openraft pd pysyncobj rabbitmq-ra raft-rs ratis "
-    "redis-cluster redpanda rethinkdb vault"
-).split()
+PRESETS = [
+    "paper",
+    "etcd",
+    "etcd-3.4",
+    "etcd-2.3",
+    "consul",
+    "nomad",
+    "logcabin",
+    "tikv",
+    "braft",
+    "clickhouse-keeper",
+    "cockroachdb",
+    "dragonboat",
+    "jraft",
+    "kafka",
+    "mongodb",
+    "nats",
+    "nuraft",
+    "openraft",
+    "pd",
+    "pysyncobj",
+    "rabbitmq-ra",
+    "raft-rs",
+    "ratis",
+    "redis-cluster",
+    "redpanda",
+    "rethinkdb",
+    "vault",
+]
 SHAPES: dict[str, Callable[[float, float], object]] = {
     "lognormal": lambda width, ms: {"p50": ms, "p99": ms * (1.1 + 30 * width)},
     "pareto": lambda width, ms: {"pareto": [ms * width, 2.5]},

@@ -39,7 +39,6 @@ from .stalls import (
     victims,
 )
 
-_WANTED_DIVISOR = 4  # A run may end once it has an election for this many crashes of a sample.
 _HARMLESS_FRACTION = 0.5  # of the margin that a round trip leaves
 _RETRANSMITTING_FRACTION = 0.25  # TCP can wait for as long again after its link has come back.
 
@@ -85,7 +84,7 @@ class EventRun:
         months = self._run.affordable_months * min(size / EXACT, 1)
         if self._unknown:
             months = max(months, QUIET_MONTHS)
-        tally = self._run.tally(min(months, size), size // _WANTED_DIVISOR)
+        tally = self._run.tally(min(months, size), size)
         if tally.is_conclusive:
             return tally
         if self._unknown:

@@ -37,7 +37,6 @@ _LOAD_MAX = 0.5  # Beyond this fraction of the leader's time, its steps wait for
 _SHORTEST_FRACTION = 0.001  # This fraction of the messages stands for the fastest ones.
 _CROWDED_FRACTION = 0.1  # If gaps and their recoveries fill this much of the time, they overlap.
 _TRIALS = 4  # A cluster keeps its timeouts and the phases of its ticks, so several share a run.
-_WANTED_DIVISOR = 16  # A run may end once it has an election for this many crashes of a sample.
 _HARMFUL_FACTOR = 1.1
 
 
@@ -100,7 +99,8 @@ class Network:
         tally = self.tally(size)
         if tally is not None:
             low, high = tally.interval
-            if self.needs_run or not low <= estimated <= high:
+            is_more_precise = high < _UNCERTAINTY * tally.per_month
+            if self.needs_run or is_more_precise or not low <= estimated <= high:
                 return estimate.with_network(tally.per_month, low, high)
         if not self.gaps:
             return estimate
@@ -114,7 +114,7 @@ class Network:
         if not (self.needs_run or self._may_mislead):
             return None
         months = self._run.affordable_months * (1 if self.needs_run else min(size / EXACT, 1))
-        tally = self._run.tally(months, size // _WANTED_DIVISOR, _TRIALS)
+        tally = self._run.tally(months, size, _TRIALS)
         if tally.is_conclusive:
             return tally
         if self.needs_run:

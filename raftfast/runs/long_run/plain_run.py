@@ -41,6 +41,7 @@ _GROWTH = 32
 _FIRST_FRACTIONS = (_GROWTH**-2, _GROWTH**-1, 1)
 """The first trial grows in steps, because it may have far more elections or events than planned."""
 _ELECTIONS_MIN = 10  # This many elections give a rate, however short the run is.
+_CRASHES_PER_ELECTION = 4
 _VARYING_TRIALS_MIN = 4
 _TOTALS = {
     "outage_ms_per_month": (c.COLUMN_UNAVAILABLE_MS, NS_PER_MS),
@@ -165,11 +166,14 @@ class PlainRun:
         self.affordable_months = min(self._budget / work, _TRIALS_MAX * MONTHS)
         self._tallies: dict[tuple[float, int, int], Tally] = {}
 
-    def tally(self, months: float, wanted_elections: int, trials_min: int = 1) -> Tally:
-        """Simulate up to this time, or less if that is too costly or has enough elections."""
+    def tally(self, months: float, size: int, trials_min: int = 1) -> Tally:
+        """Simulate up to this time, or less if that is too costly or has enough elections.
+
+        `size` is the number of crashes in a sample of the estimate that is about as precise.
+        """
         months = min(months, self.affordable_months)
         count = min(max(math.floor(months / _TRIAL_MONTHS), trials_min), _TRIALS_MAX)
-        arguments = months, count, max(wanted_elections, _ELECTIONS_MIN)
+        arguments = months, count, max(size // _CRASHES_PER_ELECTION, _ELECTIONS_MIN)
         if arguments not in self._tallies:
             self._tallies[arguments] = self._simulate(*arguments)
         return self._tallies[arguments]

@@ -61,21 +61,22 @@ def test_a_result_measures_its_cluster_only_when_that_is_needed(monkeypatch):
 def test_a_rate_above_the_limit_costs_the_star():
     line = "compare etcd-3.4 -p nodes=3 -p loss=2% -L election-timeout=500,5000,9000 -n 300"
     text = command(*shlex.split(line), cwd=".").stdout
-    assert "an hour with election-timeout=500." in " ".join(text.split())
+    assert "a day with election-timeout=500." in " ".join(text.split())
     rows = {row.split()[0]: row for row in text.splitlines() if row}
     assert "*" not in rows["500"]
     assert "*" in rows["5000"]
 
 
-@pytest.mark.follows("--crashes 1/month")
-def test_the_interpreted_backend_names_what_it_has_not_measured(monkeypatch):
-    def report(*options):
-        line = ["run", "paper", "-p", "loss=1%", "-n", "20", "--format", "json", *options]
-        return json.loads(command(*line, cwd=".").stdout)
+def test_the_interpreted_backend_counts_loss_with_a_smaller_sample(monkeypatch):
+    def expectation():
+        line = ["run", "paper", "-p", "loss=0.3%", "-n", "20", "--format", "json"]
+        return json.loads(command(*line, cwd=".").stdout)["expectation"]
 
+    compiled = expectation()
     monkeypatch.setattr(cluster, "engine", SimpleNamespace(name=lambda: "python", PYTHON="python"))
-    assert report()["not_measured"].endswith("add --crashes 1/month")
-    assert report("--crashes", "1/month")["expectation"][RATE] > 1
+    smaller = expectation()
+    assert smaller[RATE] == pytest.approx(compiled[RATE], rel=0.5)
+    assert smaller["failover_ms_ci95_high"] > compiled["failover_ms_ci95_high"]
 
 
 @pytest.mark.parametrize(("lease_ms", "code"), [(500, 0), (300, 3)])

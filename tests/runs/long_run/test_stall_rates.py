@@ -33,7 +33,7 @@ def test_the_estimate_has_the_rates_of_the_leader_s_repeated_stalls():
     once = {"do": "pause", "who": "leader", "at_ms": 5, "for_ms": 9}
     others = [{**stall, "who": 0}, {**stall, "do": "crash"}, once]
     scenario = steady(Scenario.from_dict({"scenario.writes_per_s": 7}), others + stalls, 1000)
-    assert stall_tables(scenario) == [others[0], *stalls]
+    assert stall_tables(scenario) == [{**stall, "who": [0]}, *stalls]
     assert [(x.per_day(299), x.per_day(300)) for x in scenario_stall_rates(scenario)] == [
         (4, 0)
     ] * 3

@@ -132,7 +132,7 @@ def test_the_rate_of_crashes_follows_its_option():
 
 def test_a_leader_that_outlasts_the_simulation_may_have_shared_its_stalls():
     quiet = replace(DATA, elections=())
-    shared = "stalls of the leader alone, and stalls that all members share, ... rarely cause"
+    shared = "stalls of the leader alone. Stalls that all members share, ... may cause far fewer"
     assert_says(report("unknown timeout", data=quiet), shared)
     assert_says(report("misfit", data=quiet, evidence=Evidence(7)), shared)
     too_many = report("misfit", data=DATA, evidence=Evidence(7, 2, 1))

@@ -175,8 +175,8 @@ def test_up_to_four_conditions_are_confirmed_unless_their_rates_are_precise(
 def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
     rates = [(9, 0, 0), (0, 1, 1), (0, 5, 0), (0, 9, 0), (0, 0, 9), (0, 1, 0)]
     hazards = {column: Hazards(*rate) for column, rate in enumerate(rates)}
-    assert confirmation.harshest_conditions(hazards, {0: 0.9, 5: 0.5}) == [3, 4, 5, 2]
-    assert confirmation.harshest_conditions(hazards, {}) == [3, 4, 2, 1]
+    assert confirmation.harshest_conditions(hazards, {0: 0.5, 5: 0.9}) == [3, 4, 0, 5]
+    assert confirmation.harshest_conditions(hazards, {}) == [3, 4, 0, 2]
 
 
 @pytest.mark.parametrize(

@@ -31,6 +31,7 @@ _BUDGETS = 4  # The returns together may cost this many plain runs.
 _QUIET_GAPS = 30
 """The elections have ended if there is none for this many of the usual gaps between them."""
 _GROWTH = 3
+_DOMINANT_FACTOR = 10
 _UNCERTAINTY = 2
 """The interval of these elections extends by this factor on each side."""
 
@@ -67,8 +68,38 @@ def find_self_ending(cluster: Scenario, crashes_per_month: float) -> SelfEnding 
         return None
     if may_escape_loss(cluster):
         return _lossy_leaders(cluster)
-    rate = _network_rate(cluster, crashes_per_month, DEFAULT, ROUGH)
-    return _simulated_returns(cluster, rate.from_network) if rate.from_network else None
+    per_month = _network_rate(cluster, crashes_per_month, DEFAULT, ROUGH).from_network
+    if not per_month:
+        return None
+    quick = _quick_follower(cluster, crashes_per_month, per_month)
+    return quick or _simulated_returns(cluster, per_month)
+
+
+def _quick_follower(cluster: Scenario, crashes: float, per_month: float) -> SelfEnding | None:
+    """If one server's short timeouts cause most of this rate, that server wins at its first try."""
+    own_ranges_ms = {entry.id: entry.election_ms for entry in cluster.timeouts.server}
+    ranges_ms = {
+        server: own_ranges_ms.get(server) or cluster.timeouts.election_ms
+        for server in cluster.cluster.running
+    }
+    quickest, second, *_ = sorted(ranges_ms, key=ranges_ms.__getitem__)
+    if has_uneven_loss(cluster) or not own_ranges_ms.get(quickest):
+        return None
+    lasting_per_month = _follower_rate(cluster, ranges_ms[quickest])
+    if lasting_per_month <= _DOMINANT_FACTOR * _follower_rate(cluster, ranges_ms[second]):
+        return None  # The second server would depose the quickest one in turn.
+    settled = _settled(cluster, quickest)
+    if per_month <= _UNCERTAINTY * _network_rate(settled, crashes, DEFAULT, ROUGH).from_network:
+        return None  # The voters protect their leader from a single follower.
+    # This server also wins the election after another leader's crash, which ends the cause early.
+    return SelfEnding(settled, lasting_per_month / 2, per_return=1.0)
+
+
+def _follower_rate(cluster: Scenario, range_ms: tuple[float, float]) -> float:
+    """Return how often one follower with these timeouts would depose its leader."""
+    entries = [{"id": server, "election_ms": list(range_ms)} for server in cluster.cluster.running]
+    everywhere = cluster.replace(**{SERVERS: entries, "writes_per_s": 0})
+    return _network_rate(everywhere, 1.0, QUICK, QUICK.size).value / (len(entries) - 1)
 
 
 def _network_rate(
@@ -109,17 +140,17 @@ def _simulated_returns(cluster: Scenario, per_month: float) -> SelfEnding | None
         if outcome is None:
             return None
         outcomes.append(outcome)
-    if len(outcomes) < _RETURNS_MIN:
-        return None
     elections = sum(outcome.elections for outcome in outcomes)
+    if len(outcomes) < _RETURNS_MIN or not elections:
+        return None
     lasted_ms = sum(outcome.last_election_ns for outcome in outcomes) / NS_PER_MS
     leader = mode(outcome.leader for outcome in outcomes)
     # A crash removes that leader, so a cluster that began with it does not stand for a return.
     returns = sum(bool(outcome.elections) or outcome.leader != leader for outcome in outcomes)
     return SelfEnding(
         settled=_settled(cluster, leader),
-        lasting_per_month=elections * MONTH_MS / lasted_ms if elections else 0.0,
-        per_return=elections / max(returns, 1),
+        lasting_per_month=elections * MONTH_MS / lasted_ms,
+        per_return=elections / returns,
     )
 
 

@@ -144,8 +144,17 @@ def test_a_lossy_member_causes_elections_only_when_it_is_elected(loss):
             },
             0.98,
         ),
+        (
+            {
+                "election_ms": [1000, 2000],
+                "heartbeat_ms": 100,
+                "loss": 0.02,
+                "timeouts.server": [{"id": 0, "election_ms": [300, 400]}],
+            },
+            1,  # After each crash of server 0, it deposes its successor within hours.
+        ),
     ],
-    ids=["lossy link", "short timeout"],
+    ids=["lossy link", "short timeout", "short timeout with loss"],
 )
 def test_elections_that_end_their_cause_count_once_for_each_crash(keys, plain_per_month, seed):
     result = raftfast.run("paper", trials=1, seed=seed, nodes=3, stalls=(0, 0), **keys)

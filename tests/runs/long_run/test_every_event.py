@@ -275,6 +275,13 @@ def test_such_a_fault_lifts_no_safeguard():
 
 
 @slow
+def test_a_fault_that_leaves_no_leader_most_of_the_time_is_not_excused():
+    scenario = Scenario.of("paper", event=[PAUSES | {"every_ms": "2 s", "for_ms": "15 min"}])
+    winner, text = recommended(scenario, {"election_ms": [[150, 300], [1500, 3000]]}, trials=100)
+    assert not winner and "do not count" not in text
+
+
+@slow
 def test_a_shorter_fault_asks_for_longer_timeouts():
     winner, text = recommended(cluster(SPLITS | {"for_ms": 5000}))
     assert not winner and "do not count" not in text and "such as 4000" in text

@@ -15,8 +15,8 @@ from raftfast.runs.long_run.faults import Faults
 from raftfast.scenarios.schema import Event
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.readings import Readings
-from raftfast.sweeps.cluster_runs import measuring
-from raftfast.sweeps.point_judge import Stage
+from raftfast.sweeps.cluster_runs import Task, measuring
+from raftfast.sweeps.point_judge import PointJudge, Stage
 from raftfast.sweeps.specs.spec import Spec
 from .clusters import points_faults
 from .knowledge import RATE, Knowledge, Setup
@@ -29,6 +29,12 @@ def excusable_events(spec: Spec, setup: Setup, faults: Faults | None) -> list[Ev
     if faults and faults.pauses:  # The given stalls have replaced the scenario's.
         events = [event for event in events if not is_stall(event)]
     return [event for event in events if is_unsurvivable(event, setup.dominance.longest_ms)]
+
+
+def collapses(setup: Setup, row: int, measurements: Measurements) -> bool:
+    """Return whether a configuration mostly has no leader. Such faults are never excused."""
+    points = setup.grid.points[row, setup.clusters.with_faults].tolist()
+    return any(measurements.results([Task(PointJudge.leader_problem, point) for point in points]))
 
 
 def judge_by_stored(readings: Readings, points: Ints, counted: Mapping[int, float]) -> None:

@@ -47,11 +47,20 @@ def measuring(point: int, stage: Stage, *arguments: float) -> Task:
     return Task(PointJudge.measure, point, (int(stage), *arguments))
 
 
-def _run(judge: PointJudge, batch: Sequence[Task], batch_s: float) -> list[Any]:
-    """Return the results of as many tasks as start within `batch_s`, and at least one."""
-    last_start = time.monotonic() + batch_s
+class _Batch(NamedTuple):
+    """Some tasks for one worker, the time within which they must start, and their threads."""
+
+    tasks: list[Task]
+    limit_s: float
+    threads: int
+
+
+def _run(faults: Faults | None, spec: Spec, batch: _Batch) -> list[Any]:
+    """Return the results of as many tasks as start in time, and at least one."""
+    judge = PointJudge(spec, faults, batch.threads)
+    last_start = time.monotonic() + batch.limit_s
     results = []
-    for task in batch:
+    for task in batch.tasks:
         try:
             results.append(task.function(judge, task.point, *task.arguments))
         except Exception:
@@ -61,12 +70,6 @@ def _run(judge: PointJudge, batch: Sequence[Task], batch_s: float) -> list[Any]:
         if time.monotonic() > last_start:
             break
     return results
-
-
-def _run_remotely(
-    faults: Faults | None, batch_s: float, spec: Spec, batch: Sequence[Task]
-) -> list[Any]:
-    return _run(PointJudge(spec, faults), batch, batch_s)
 
 
 class ClusterRuns(ExitStack):
@@ -90,7 +93,7 @@ class ClusterRuns(ExitStack):
         self._dask: Dask | None = None
         self._workers_due = time.monotonic() + _IN_PROCESS_S
         self._may_start_workers = self._workers > 1
-        self._submit: Callable[[list[Task]], Future[list[Any]]] = self._run_in_thread
+        self._submit: Callable[[_Batch], Future[list[Any]]] = self._run_in_thread
         self._running_max = 1
 
     @classmethod
@@ -121,8 +124,9 @@ class ClusterRuns(ExitStack):
             while waiting and len(running) < self._running_max:
                 # The batches shrink towards the end, so that the workers finish together.
                 size = min(math.ceil(len(waiting) / (2 * self._running_max)), _BATCH_MAX)
+                threads = self._threads(len(waiting) + sum(map(len, running.values())))
                 batch = [waiting.popleft() for _ in range(size)]
-                running[self._submit(batch)] = batch
+                running[self._submit(_Batch(batch, self._batch_s, threads))] = batch
             for future in wait(running, POLL_S, FIRST_COMPLETED).done:
                 batch = running.pop(future)
                 if self._dask and self._dask.has_lost(future):
@@ -134,9 +138,13 @@ class ClusterRuns(ExitStack):
                 yield dict(zip(batch, results, strict=False))
             self._report()
 
-    def _run_in_thread(self, batch: list[Task]) -> Future[list[Any]]:
+    def _threads(self, unfinished: int) -> int:
+        """Return how many threads a task gets, so that a few tasks still use all workers' cores."""
+        return max(self._workers // min(unfinished, self._running_max), 1)
+
+    def _run_in_thread(self, batch: _Batch) -> Future[list[Any]]:
         """Run a batch beside this thread, which must show progress and react to Ctrl-C."""
-        thread = Background(partial(_run, self._judge, batch, self._batch_s))
+        thread = Background(partial(_run, self._judge.faults, self._judge.spec, batch))
         thread.start()
         while not thread.wait(POLL_S):
             self._report()
@@ -147,12 +155,12 @@ class ClusterRuns(ExitStack):
 
     def _choose_workers(self) -> None:
         if self._dask:
-            remote_work = partial(_run_remotely, self._judge.faults, self._batch_s)
+            remote_work = partial(_run, self._judge.faults)
             self._submit = partial(self._dask.submit_batch, remote_work)
             self._running_max = 2 * self._dask.workers + 1  # Workers may join or leave at any time.
         elif self._may_start_workers and time.monotonic() >= self._workers_due:
             self._may_start_workers = False
-            work = partial(_run, self._judge, batch_s=self._batch_s)
+            work = partial(_run, self._judge.faults, self._judge.spec)
             behaviour = partial(strategy_calls, self._judge.spec)
             submitter = processes.submitter(work, self._workers, behaviour)
             self._submit, self._running_max = self.enter_context(submitter)

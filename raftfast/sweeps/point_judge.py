@@ -66,13 +66,16 @@ _FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
 class PointJudge:
     """Measures the points of `spec`, with the `faults` that its results file stores.
 
+    Each measurement runs in up to `jobs` threads.
+
     Attributes:
         has_stalls: Whether the faults have stalls. Otherwise, the leader is assumed to pause for
             one heartbeat interval a day.
     """
 
-    def __init__(self, spec: Spec, faults: Faults | None) -> None:
+    def __init__(self, spec: Spec, faults: Faults | None, jobs: int = 1) -> None:
         self.spec = spec
+        self._jobs = jobs
         self.faults = faults
         self.has_stalls = faults is not None and (faults.pauses is None or faults.has_pauses)
 
@@ -151,10 +154,11 @@ class PointJudge:
         has_stalls = self.has_stalls and any(map(is_stall, cluster.scenario.event))
         if has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
             stalls = None if has_stalls else assumed_stalls(cluster)
-            judge = ClusterJudge(cluster, crashes, precision, stalls)
+            judge = ClusterJudge(cluster, crashes, precision, stalls, self._jobs)
             return judge.measure(_EFFORTS[stage], limit)
         # The assumed pauses would make the long trials that time the failovers many times slower.
-        evidence = ClusterJudge(cluster, crashes, precision).measure(_EFFORTS[stage])
+        judge = ClusterJudge(cluster, crashes, precision, jobs=self._jobs)
+        evidence = judge.measure(_EFFORTS[stage])
         if evidence.flaw or _tolerates_short_pause(cluster):
             return evidence
         paused = self._measure(scenario, Stage.STABLE, limit)

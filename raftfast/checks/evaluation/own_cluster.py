@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from raftfast import engine
+from raftfast._util import cores
 from raftfast.checks.baselines.record import ClusterRecord
 from raftfast.checks.thresholds import NEEDLESS, Threshold
 from raftfast.errors import NoLeaderError, RaftfastError, RunError
@@ -44,7 +45,7 @@ def guarded_metrics(scenario: Scenario) -> tuple[str, ...]:
 
 
 def measure_own_cluster(
-    scenario: Scenario, thresholds: Sequence[Threshold], *, is_saved: bool
+    scenario: Scenario, thresholds: Sequence[Threshold], jobs: int | None, *, is_saved: bool
 ) -> OwnCluster | None:
     """Measure as much as these thresholds and a new baseline need. Return None if that is nothing.
 
@@ -58,7 +59,7 @@ def measure_own_cluster(
     needs_only_verdict = not is_saved and all(map(_is_absolute_rate_limit, thresholds))
     effort = Effort.SETTLED if needs_only_verdict else Effort.CONFIRMED
     try:
-        judge = own_judge(scenario)
+        judge = own_judge(scenario, jobs)
         is_sampled = not is_wanted and engine.name() == engine.PYTHON
         if is_sampled and judge.is_costly:
             return None
@@ -83,14 +84,15 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     return figures
 
 
-def own_judge(scenario: Scenario) -> ClusterJudge:
+def own_judge(scenario: Scenario, jobs: int | None = 1) -> ClusterJudge:
     """Return the judge of a scenario with its own stalls and crashes, or raise RunError."""
     if has_lasting_fault(scenario):
         raise RunError(OTHER_FAULTS)
     precision = VERDICT
     if engine.name() == engine.PYTHON and network_may_depose(scenario):
         precision = INTERPRETED._replace(screens_leaders=True)
-    return ClusterJudge(OWN.cluster(scenario), OWN.crashes_of(scenario), precision)
+    crashes = OWN.crashes_of(scenario)
+    return ClusterJudge(OWN.cluster(scenario), crashes, precision, jobs=cores.workers(jobs))
 
 
 def settled_rate(

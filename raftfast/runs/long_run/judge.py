@@ -49,6 +49,7 @@ class ClusterJudge:
     """Measures one cluster. Several measurements share their trials.
 
     All repeated events of the cluster count. The estimate plays `stalls` instead of their stalls.
+    Its trials run in up to `jobs` threads, which does not change the result.
 
     Attributes:
         progress: A function to call with the crashes so far. Its total is 0, which means unknown.
@@ -62,8 +63,10 @@ class ClusterJudge:
         crashes_per_month: float,
         precision: Precision | None = None,
         stalls: Sequence[StallRate] | None = None,
+        jobs: int = 1,
     ) -> None:
         self.cluster = cluster
+        self._jobs = jobs
         self._crashes = crashes_per_month
         self._precision = precision or precisions.DEFAULT
         self._stalls = scenario_stall_rates(cluster) if stalls is None else stalls
@@ -153,7 +156,7 @@ class ClusterJudge:
     def _trials(self) -> LongTrials:
         """The trials for the rate."""
         player = None if self._self_ending or self._network.gaps else self._player
-        trials = self._network.trials(self._all_stalls, self._precision, player)
+        trials = self._network.trials(self._all_stalls, self._precision, player, self._jobs)
         trials.progress = self.progress
         return trials
 
@@ -165,7 +168,7 @@ class ClusterJudge:
         precision = self._precision._replace(counts_rests=False)
         player = None if self._self_ending else self._player
         cluster = self._settled_cluster
-        trials = LongTrials(cluster, self._all_stalls, self._crashes, precision, player)
+        trials = LongTrials(cluster, self._all_stalls, self._crashes, precision, player, self._jobs)
         trials.progress = self.progress
         return trials
 
@@ -244,4 +247,6 @@ class ClusterJudge:
 
     @cached_property
     def _failover_trials(self) -> LongTrials:
-        return LongTrials(self.cluster, [], self._crashes, self._precision, self._player)
+        return LongTrials(
+            self.cluster, [], self._crashes, self._precision, self._player, self._jobs
+        )

@@ -79,16 +79,19 @@ class Network:
         return not (self.gaps or self.needs_run)
 
     def trials(
-        self, stalls: Sequence[StallRate], precision: Precision, player: Player | None = None
+        self,
+        stalls: Sequence[StallRate],
+        precision: Precision,
+        player: Player | None = None,
+        jobs: int = 1,
     ) -> LongTrials:
         """Return the trials for the cluster's rate. `player` belongs to the cluster itself."""
         if self.gaps:
-            return LongTrials(
-                self._calm, [*stalls, *self.gaps], self._crashes, precision.for_gaps()
-            )
+            with_gaps = [*stalls, *self.gaps]
+            return LongTrials(self._calm, with_gaps, self._crashes, precision.for_gaps(), jobs=jobs)
         if self.needs_run:
             precision = precision._replace(counts_rests=False)
-        return LongTrials(self._cluster, stalls, self._crashes, precision, player)
+        return LongTrials(self._cluster, stalls, self._crashes, precision, player, jobs)
 
     def rate(self, estimate: MonthlyRate, size: int) -> MonthlyRate:
         """Return the rate of `trials` with the method's uncertainty, or with a plain run's count.

@@ -12,6 +12,7 @@ from raftfast._util.units import DAY_MS
 from raftfast.core import constants as c
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.margins import is_margin_sampled, shortest_used_ms
+from raftfast.scenarios.diagnostics.running_cluster import has_uneven_loss
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import EVENTS
 from raftfast.scenarios.values.distributions import (
@@ -36,7 +37,9 @@ _UNCERTAINTY = 1.5
 _LOAD_MAX = 0.5  # Beyond this fraction of the leader's time, its steps wait for each other.
 _SHORTEST_FRACTION = 0.001  # This fraction of the messages stands for the fastest ones.
 _CROWDED_FRACTION = 0.1  # If gaps and their recoveries fill this much of the time, they overlap.
+_HEAVY_LOSS = 0.2  # From this loss on, the elections lose their own messages, too.
 _TRIALS = 4  # A cluster keeps its timeouts and the phases of its ticks, so several share a run.
+_UNEVEN_TRIALS = 8  # With uneven loss, a trial's first leader decides its rate.
 _HARMFUL_FACTOR = 1.1
 
 
@@ -55,6 +58,7 @@ class Network:
         self.gaps: list[GapRate] = []
         self.needs_run = False
         self._may_mislead = False
+        self._has_heavy_loss = False
         if not (counts and network_may_depose(cluster)):
             return
         self._calm = _calm_copy(cluster)
@@ -71,7 +75,8 @@ class Network:
         may_adapt = is_margin_sampled(cluster)
         # The formula does not add a slow step of the leader to the delay of its messages.
         has_both_tails = bool(gaps) and _has_both_tails(cluster)
-        self._may_mislead = is_crowded or may_adapt or has_both_tails
+        self._has_heavy_loss = bool(gaps) and _heaviest_loss(cluster) >= _HEAVY_LOSS
+        self._may_mislead = is_crowded or may_adapt or has_both_tails or self._has_heavy_loss
 
     @property
     def is_harmless(self) -> bool:
@@ -103,7 +108,8 @@ class Network:
         if tally is not None:
             low, high = tally.interval
             is_more_precise = high < _UNCERTAINTY * tally.per_month
-            if self.needs_run or is_more_precise or not low <= estimated <= high:
+            is_preferred = self.needs_run or self._has_heavy_loss or is_more_precise
+            if is_preferred or not low <= estimated <= high:
                 return estimate.with_network(tally.per_month, low, high)
         if not self.gaps:
             return estimate
@@ -117,7 +123,8 @@ class Network:
         if not (self.needs_run or self._may_mislead):
             return None
         months = self._run.affordable_months * (1 if self.needs_run else min(size / EXACT, 1))
-        tally = self._run.tally(months, size, _TRIALS)
+        trials = _UNEVEN_TRIALS if has_uneven_loss(self._cluster) else _TRIALS
+        tally = self._run.tally(months, size, trials)
         if tally.is_conclusive:
             return tally
         if self.needs_run:
@@ -165,6 +172,12 @@ def _is_beyond_formula(cluster: Scenario, longest_gap_ms: float) -> bool:
         return True
     timeout_ms = shortest_used_ms(cluster)
     return any(median_ms(latency) > timeout_ms for latency in set(all_latencies(cluster)))
+
+
+def _heaviest_loss(cluster: Scenario) -> float:
+    """Return the highest loss of a link that is not cut."""
+    losses = [cluster.network.loss, *(link.loss or 0.0 for link in cluster.network.link)]
+    return max((loss for loss in losses if loss < 1), default=0.0)
 
 
 def _has_both_tails(cluster: Scenario) -> bool:

@@ -64,5 +64,8 @@ def test_pauses_below_the_lease_need_no_longer_multiplier():
 def test_the_ends_of_a_lossy_link_can_depose_each_other():
     write_cluster("mongodb", "link = [{ from = 0, to = 1, loss = 0.3 }]")
     assert run("check cluster.toml --threshold 'needless_per_month <= 1' -n 200").returncode == 3
+    # Plain runs have 1,200 elections a month while one of these two servers leads, and else none.
+    report = json.loads(run("run cluster.toml --stalls 0/day -n 10 --json").stdout)
+    assert 800 / 3 < report["expectation"]["needless_per_month"] < 1200
     done = run("sweep cluster.toml -L election=10000..11500,20000..23000 -n 200")
     assert "Use election_ms = 20000..23000" in done.stdout

@@ -53,7 +53,7 @@ SUBJECTS = {
     "leader crashes": "leader crash",
     "faults": r"etcd under [\w-]+(, interpreted|, measured disk)?$",
     "slow cases": r"\S+ under ",
-    "long runs": "ten minutes|hour|year",
+    "long runs": "ten minutes|hour|year|precise running",
     "commands": "",
 }
 """The tables of the documents. A row belongs to the first whose pattern matches its name."""

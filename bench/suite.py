@@ -14,6 +14,7 @@ from bench.workloads import (
     LATER_TERMS,
     REALISTIC,
     REALISTIC_DAY,
+    RUNNING_CLUSTERS,
     SITE_LOSS,
     TEN_MINUTES,
     WORKLOADS,
@@ -170,6 +171,7 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
             f"year with a stall a day, {name}": trials(50, {"preset": name, **YEAR})
             for name in ("etcd-3.5", "tikv", "consul")
         },
+        **RUNNING_CLUSTERS,
         "`raftfast --help`": command("--help"),
         "`raftfast run`": command("run"),
         "`raftfast run -n 1e7`, etcd with a disk": command(

@@ -126,7 +126,7 @@ def test_no_running_cluster_is_measured_after_ctrl_c(
 
     monkeypatch.setattr(ClusterJudge, "measure", interrupted)
     if line.startswith("top"):
-        command(*SWEEP.split(), "-o", "sweep.db")
+        command(*SWEEP.split(), "-o", "sweep.db", cwd=".")
         calls.clear()
-    done = command(*line.split(), *output.split())
+    done = command(*line.split(), *output.split(), cwd=".")
     assert (done.returncode, len(calls)) == (130, 1), done.stderr

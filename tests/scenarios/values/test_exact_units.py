@@ -35,15 +35,15 @@ def test_a_sweep_with_a_rounding_error_is_resumed():
     assert INEXACT != [0.0035, 0.007]
     raftfast.sweep("etcd", "loss.db", vary={"loss": INEXACT}, trials=10).close()
     resume = ["sweep", "etcd", "-n", "20", "-o", "loss.db", "-L"]
-    assert command(*resume, "loss=0.35%,0.7%").returncode == 0
-    assert "holds a different sweep" in command(*resume, "loss=0.35%,0.700001%").stderr
+    assert command(*resume, "loss=0.35%,0.7%", cwd=".").returncode == 0
+    assert "holds a different sweep" in command(*resume, "loss=0.35%,0.700001%", cwd=".").stderr
 
 
 def test_a_baseline_with_a_rounding_error_matches():
     check = ["check", "etcd", "-n", "50", "-p"]
-    assert command(*check, f"loss={INEXACT[1]}", "--save", "old.json").returncode == 0
-    assert command(*check, "loss=0.7%", "--against", "old.json").returncode == 0
-    assert "differs from" in command(*check, "loss=0.71%", "--against", "old.json").stderr
+    assert command(*check, f"loss={INEXACT[1]}", "--save", "old.json", cwd=".").returncode == 0
+    assert command(*check, "loss=0.7%", "--against", "old.json", cwd=".").returncode == 0
+    assert "differs from" in command(*check, "loss=0.71%", "--against", "old.json", cwd=".").stderr
 
 
 @pytest.mark.parametrize("text", ["6/min", "6/minute", "6 a minute", "0.1/s", "0.1 per second"])

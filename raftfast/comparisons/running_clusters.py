@@ -27,7 +27,7 @@ _FEW_TRIALS = 2000
 _SIZE_FACTOR_MAX = 25
 
 
-def _sample_size(faults: Faults, trials: int) -> int:
+def sample_size(faults: Faults, trials: int) -> int:
     """Return the number of crashes of each side. A default sample grows with the trials."""
     if faults.is_requested:
         return precisions.DEFAULT.size
@@ -52,7 +52,7 @@ def with_running_clusters(
         progress = None  # A plain function counts only trials.
     finished: dict[str, RunningCluster] = {}
     measured = measure_clusters(
-        scenarios, faults, _sample_size(faults, compared.trials), jobs, progress
+        scenarios, faults, sample_size(faults, compared.trials), jobs, progress
     )
     try:
         with closing(measured):
@@ -64,12 +64,12 @@ def with_running_clusters(
         raise ComparisonInterrupted(compared) from None
     compared = with_prices(compared, scenarios, faults, finished)
     try:
-        return _excusing_unsurvivable(compared, scenarios, faults, jobs)
+        return excusing_unsurvivable(compared, scenarios, faults, jobs)
     except KeyboardInterrupt:
         raise ComparisonInterrupted(compared) from None
 
 
-def _excusing_unsurvivable(
+def excusing_unsurvivable(
     compared: Compared, scenarios: Mapping[str, Scenario], faults: Faults, jobs: int | None
 ) -> Compared:
     """Judge the sides without the faults that no timeout survives, if these leave none stable."""
@@ -86,7 +86,7 @@ def _excusing_unsurvivable(
     if not events:
         return compared
     sides = {name: survivable(scenarios[name], longest_ms) for name in totals}
-    size = _sample_size(faults, compared.trials)
+    size = sample_size(faults, compared.trials)
     clusters = dict(measure_clusters(sides, faults, size, jobs))
     counted = {price.name: price for price in to_prices({name: clusters[name] for name in sides})}
     rates = {name: price.expectation.needless_per_month for name, price in counted.items()}

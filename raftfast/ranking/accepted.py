@@ -10,7 +10,6 @@ from bisect import bisect_left
 from msgspec import structs
 
 from raftfast.errors import InputError
-from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.scenarios.keys.scaling import scaled
 from raftfast.scenarios.scenario import Scenario
@@ -81,7 +80,7 @@ def with_accepted_values(
         if is_same_cluster(accepted, at_factor):
             figures = fitted.shown
         else:
-            figures = ClusterJudge(accepted, crashes).measure(Effort.PRECISE, size=size).figures
+            figures = ClusterJudge(accepted, crashes).measure(size=size).figures
         tried.append(fitted._replace(settings=settings, saved_expectation=figures))
         if figures.needless_per_month <= limit or value == values[-1]:
             break

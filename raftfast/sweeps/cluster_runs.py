@@ -17,9 +17,10 @@ from raftfast._util import cores, processes
 from raftfast._util.interrupts import POLL_S, Background
 from raftfast._util.type_aliases import Progress
 from raftfast.errors import RunError
+from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.faults import Faults
 from .executors import Dask, Executor, strategy_calls
-from .point_judge import PointJudge, Stage
+from .point_judge import PointJudge
 from .specs.spec import Spec
 
 _IN_PROCESS_S = 0.4
@@ -43,8 +44,8 @@ class Task(NamedTuple):
         return f"{self.function.__name__} {self.point} {self.arguments}"
 
 
-def measuring(point: int, stage: Stage, *arguments: float) -> Task:
-    return Task(PointJudge.measure, point, (int(stage), *arguments))
+def measuring(point: int, effort: Effort, *arguments: float) -> Task:
+    return Task(PointJudge.measure, point, (int(effort), *arguments))
 
 
 class _Batch(NamedTuple):
@@ -73,22 +74,20 @@ def _run(faults: Faults | None, spec: Spec, batch: _Batch) -> list[Any]:
 
 
 class ClusterRuns(ExitStack):
-    """Runs each task once. Leaving the `with` block ends the worker processes.
+    """Runs tasks. Leaving the `with` block ends the worker processes.
 
-    `known` has the results of earlier tasks by their names, and receives the new results.
     `progress` receives the number of tasks that have been run, and their `total`, or 0 if unknown.
     """
 
     def __init__(
-        self, judge: PointJudge, jobs: int | None, progress: Progress | None, known: dict[str, Any]
+        self, judge: PointJudge, jobs: int | None, progress: Progress | None = None, total: int = 0
     ) -> None:
         super().__init__()
         self._judge = judge
         self._workers = cores.workers(jobs)
         self._progress = progress
-        self._known = known
         self._finished = 0
-        self.total = 0
+        self._total = total
         self._batch_s = _BATCH_S
         self._dask: Dask | None = None
         self._workers_due = time.monotonic() + _IN_PROCESS_S
@@ -100,23 +99,17 @@ class ClusterRuns(ExitStack):
     def of_sweep(cls, judge: PointJudge, workers: Executor, tasks: int) -> ClusterRuns:
         """Prepare for the points of a running sweep, whose `workers` have finished its trials."""
         if isinstance(workers, Dask):
-            runs = cls(judge, 1, progress=None, known={})
+            runs = cls(judge, 1)
             runs._dask = workers
         else:
             workers.close()  # Their threads would keep new workers from being forked.
-            runs = cls(judge, min(workers.workers, tasks), progress=None, known={})
+            runs = cls(judge, min(workers.workers, tasks))
         runs._batch_s = _SWEEP_BATCH_S
         runs._workers_due = -math.inf
         return runs
 
-    def results(self, tasks: Sequence[Task]) -> list[Any]:
-        missing = [task for task in dict.fromkeys(tasks) if task.name not in self._known]
-        for finished in self.each_batch(missing):
-            self._known.update((task.name, result) for task, result in finished.items())
-        return [self._known[task.name] for task in tasks]
-
     def each_batch(self, tasks: Sequence[Task]) -> Iterator[dict[Task, Any]]:
-        """Run all these tasks, even known ones, and yield their results in any order."""
+        """Run these tasks, and yield their results in any order."""
         waiting = deque(tasks)
         running: dict[Future[list[Any]], list[Task]] = {}
         while waiting or running:
@@ -167,4 +160,4 @@ class ClusterRuns(ExitStack):
 
     def _report(self) -> None:
         if self._progress is not None:
-            self._progress(self._finished, self.total)
+            self._progress(self._finished, self._total)

@@ -60,6 +60,11 @@ class Condition:
     def is_order(self) -> bool:
         return self.sign in _ORDERS
 
+    def is_within(self, low: float, high: float) -> bool:
+        """Return whether an interval contains a number of the filter, and so cannot decide it."""
+        numbers = [self.operand] if self.is_order else self.operand
+        return any(low <= number <= high for number in numbers)
+
     def holds(self, values: Sequence[Any]) -> list[bool]:
         """Return whether each value passes the filter. None never does."""
         if not self.is_order:

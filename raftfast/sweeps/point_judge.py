@@ -2,17 +2,16 @@
 
 import math
 from collections.abc import Sequence
-from enum import IntEnum
 from typing import Any
 
 import numpy as np
 from msgspec.structs import replace
 
-from raftfast._util.limits import NS_PER_MS
+from raftfast._util.limits import NS_PER_MS, SEED_MAX
 from raftfast.core import constants as c
 from raftfast.errors import RaftfastError
 from raftfast.runs.engine_config import engine_config
-from raftfast.runs.long_run import precision as precisions
+from raftfast.runs.long_run.cluster import measure_cluster
 from raftfast.runs.long_run.events import is_stall, survivable
 from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
@@ -26,7 +25,6 @@ from raftfast.runs.margins import margin_ms
 from raftfast.runs.problem_rules import Depth
 from raftfast.runs.problems import assess
 from raftfast.runs.worker import Worker
-from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.systems.problems import Severity
 from raftfast.scenarios.systems.round_trips import round_trip_ms
@@ -42,25 +40,7 @@ _REJECTED_PER_MONTH = 2 * NEEDLESS_MAX
 _CHUNK = 2048  # The results of this many trials stay in the processor's cache.
 
 
-class Stage(IntEnum):
-    """How thoroughly a point is measured. Each stage is an effort and a sample of the judge."""
-
-    NONE = 0
-    STABLE = 1  # Only the rate, from the smallest sample. A very high rate is not counted.
-    COUNTED = 2  # The same, but with a count of any rate.
-    ROUGH = 3  # All stall metrics, from a small sample.
-    PRECISE = 4  # All stall metrics, from the sample of `run`.
-    CONFIRMED = 5  # Only the rate, as precisely as the limit requires.
-
-
-_EFFORTS = {
-    Stage.STABLE: Effort.GLANCE,
-    Stage.COUNTED: Effort.ROUGH,
-    Stage.ROUGH: Effort.PRECISE,
-    Stage.PRECISE: Effort.PRECISE,
-    Stage.CONFIRMED: Effort.SETTLED,
-}
-_FURTHER_TRIALS = {Stage.ROUGH: _CHUNK, Stage.PRECISE: 8 * _CHUNK}
+_FURTHER_TRIALS = {Effort.ROUGH: _CHUNK, Effort.PRECISE: 8 * _CHUNK}
 
 
 class PointJudge:
@@ -80,9 +60,9 @@ class PointJudge:
         self.has_stalls = faults is not None and (faults.pauses is None or faults.has_pauses)
 
     @property
-    def exported_stage(self) -> Stage:
-        """The stage of the points in an export, unless they decide the recommendation."""
-        return Stage.ROUGH if allows_rough(self.spec) else Stage.PRECISE
+    def exported_effort(self) -> Effort:
+        """The effort of the points in an export, unless they decide the recommendation."""
+        return Effort.ROUGH if allows_rough(self.spec) else Effort.PRECISE
 
     def cluster(self, point: int) -> Scenario:
         """Return a point's scenario with the sweep's stalls, and without a built-in scenario."""
@@ -91,7 +71,7 @@ class PointJudge:
     def measure(
         self,
         point: int,
-        stage: int,
+        effort: int,
         limit: float = NEEDLESS_MAX,
         longest_ms: float = math.inf,
     ) -> Evidence:
@@ -101,15 +81,23 @@ class PointJudge:
         """
         try:
             scenario = survivable(seeded_scenario(self.spec, point), longest_ms)
-            return self._measure(scenario, Stage(stage), limit)
+            return self._measure(scenario, Effort(effort), limit)
         except RaftfastError as error:
             return Evidence.of_error(error)
+
+    def compared_cluster(self, point: int, seed_offset: int, size: int, *own: Faults) -> Evidence:
+        """Measure a point as `compare` does. If the sweep has no faults, `own` has the point's."""
+        (faults,) = own or [self.faults]
+        assert faults is not None
+        scenario = self.spec.scenario(point)
+        scenario = scenario.replace(seed=(scenario.seed + seed_offset) & SEED_MAX)
+        return measure_cluster(scenario, faults.unrequested(), size=size, jobs=self._jobs).evidence
 
     def current_lost_leases(self, point: int, kept_keys: Sequence[str], longest_ms: float) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""
         try:
             scenario = survivable(self.spec._scenario_with_only(point, kept_keys), longest_ms)
-            evidence = self._measure(scenario, Stage.PRECISE, NEEDLESS_MAX)
+            evidence = self._measure(scenario, Effort.PRECISE, NEEDLESS_MAX)
             return evidence.figures.lost_leases_per_month or 0.0
         except RaftfastError:  # The scenario may be valid only with the swept values.
             return np.inf
@@ -124,11 +112,11 @@ class PointJudge:
     def tolerated_ms(self, point: int, at_most_ms: float) -> float:
         return tolerated_stall_ms(_as_started(seeded_scenario(self.spec, point)), at_most_ms)
 
-    def further_trials(self, point: int, metric: str, stage: int) -> list[float]:
+    def further_trials(self, point: int, metric: str, effort: int) -> list[float]:
         """Estimate a failover time from many trials. Return the time and its standard error."""
         scenario = self.spec.simulated(point)
         worker = Worker(engine_config(scenario))
-        times_ms = np.empty(_FURTHER_TRIALS[Stage(stage)])
+        times_ms = np.empty(_FURTHER_TRIALS[Effort(effort)])
         for first in range(0, times_ms.size, _CHUNK):
             columns, _ = worker.run(scenario.seed, first, _CHUNK)
             times_ms[first : first + _CHUNK] = columns[c.COLUMN_ELECTION_MS].clip(0) / NS_PER_MS
@@ -147,34 +135,26 @@ class PointJudge:
             return _as_started(scenario)
         return self.faults.cluster(scenario)
 
-    def _measure(self, scenario: Scenario, stage: Stage, limit: float) -> Evidence:
-        crashes = (self.faults or OWN).crashes_of(scenario)
+    def _measure(self, scenario: Scenario, effort: Effort, limit: float) -> Evidence:
         cluster = self._running(scenario)
-        precision = self._precision(cluster, stage)
-        has_stalls = self.has_stalls and any(map(is_stall, cluster.scenario.event))
-        if has_stalls or stage not in (Stage.ROUGH, Stage.PRECISE):
-            stalls = None if has_stalls else assumed_stalls(cluster)
-            judge = ClusterJudge(cluster, crashes, precision, stalls, self._jobs)
-            return judge.measure(_EFFORTS[stage], limit)
-        # The assumed pauses would make the long trials that time the failovers many times slower.
-        judge = ClusterJudge(cluster, crashes, precision, jobs=self._jobs)
-        evidence = judge.measure(_EFFORTS[stage])
-        if evidence.flaw or _tolerates_short_pause(cluster):
+        times_failovers = effort in (Effort.ROUGH, Effort.PRECISE)
+        assumes_stalls = not (self.has_stalls and any(map(is_stall, cluster.scenario.event)))
+        judge = ClusterJudge(
+            cluster,
+            (self.faults or OWN).crashes_of(scenario),
+            effort,
+            # The assumed pauses would make the trials that time the failovers many times slower.
+            stalls=assumed_stalls(cluster) if assumes_stalls and not times_failovers else None,
+            screens_leaders=effort <= Effort.COUNT or not (times_failovers or self.has_stalls),
+            rejects_above=_REJECTED_PER_MONTH if times_failovers else math.inf,
+            jobs=self._jobs,
+        )
+        evidence = judge.measure(limit)
+        lacks_pauses = assumes_stalls and times_failovers
+        if evidence.flaw or not lacks_pauses or _tolerates_short_pause(cluster):
             return evidence
-        paused = self._measure(scenario, Stage.STABLE, limit)
+        paused = self._measure(scenario, Effort.GLANCE, limit)
         return paused if paused.flaw else _with_pauses(evidence, paused)
-
-    def _precision(self, cluster: Scenario, stage: Stage) -> precisions.Precision:
-        if stage < Stage.ROUGH:
-            return precisions.QUICK
-        if stage == Stage.CONFIRMED:
-            return precisions.DEFAULT if self.has_stalls else precisions.VERDICT
-        precision = precisions.DEFAULT
-        if stage == Stage.ROUGH:
-            precision = precisions.SCREENING
-            if has_memory(cluster):  # In a shorter cluster, a strategy would have learnt less.
-                precision = precision._replace(episodes_max=precisions.DEFAULT.episodes_max)
-        return precision._replace(rejected_per_month=_REJECTED_PER_MONTH)
 
 
 def _tolerates_short_pause(cluster: Scenario) -> bool:
@@ -187,7 +167,7 @@ def _with_pauses(evidence: Evidence, paused: Evidence) -> Evidence:
     """Add the elections that the assumed pauses have caused in another measurement."""
     rate = evidence.rate
     added = max(paused.rate.from_stalls - rate.from_stalls, 0)
-    if paused.effort == Effort.GLANCE:  # It has stopped before it could tell the causes apart.
+    if paused.has_stopped_early:  # It could not yet tell the causes apart.
         added = max(paused.rate.value - rate.value, 0)
     rate = rate._replace(value=rate.value + added, low=rate.low + added, high=rate.high + added)
     return replace(evidence, rate=rate, expectation=rate.added_to(evidence.figures))
@@ -211,13 +191,13 @@ def stall_values(evidence: Evidence) -> list[float]:
     return values
 
 
-def stall_outcome(evidence: Evidence, stage: Stage) -> StallRecord | str:
+def stall_outcome(evidence: Evidence, effort: Effort) -> StallRecord | str:
     """Return a measurement as a results file's columns keep it, or the reason why it has failed."""
     if evidence.flaw:
         return evidence.flaw.text
     if evidence.figures._is_stuck:  # Its rate of 0 must not pass for a result.
         return "a running cluster never replaces a crashed leader"
-    return StallRecord(stall_values(evidence), is_rough=stage == Stage.ROUGH)
+    return StallRecord(stall_values(evidence), is_rough=effort == Effort.ROUGH)
 
 
 def stored_evidence(values: Sequence[float]) -> Evidence:
@@ -228,4 +208,4 @@ def stored_evidence(values: Sequence[float]) -> Evidence:
     expectation = Expectation(**fields)
     low, high = expectation.interval("needless_per_month")
     rate = MonthlyRate(expectation.needless_per_month, low, high)
-    return Evidence(Effort.PRECISE, rate, expectation=expectation)
+    return Evidence(rate, expectation=expectation)

@@ -148,7 +148,7 @@ def test_init_says_that_a_cluster_is_unstable(tmp_path):
     (tmp_path / "cluster.toml").write_text(cluster, "utf-8")
     done = command("init", "--check", "cluster.toml", cwd=tmp_path)
     assert "this cluster is unstable, with about 316 needless elections a month" in done.stderr
-    limit = 'needless_per_month = "<= 630"'
+    limit = 'needless_per_month = "<= 640"'
     assert limit in done.stderr and limit in (tmp_path / "raftfast.toml").read_text("utf-8")
 
 

@@ -107,7 +107,6 @@ def test_the_stored_trade_offs_are_up_to_date(capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("rough_rates")
 def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
     picture = tmp_path / "frontier.svg"
     done = run_command(
@@ -227,7 +226,7 @@ def test_a_side_that_never_replaces_a_leader_beats_nobody():
 
 
 def test_trade_offs_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
-    def judge(scenario, crashes, precision):
+    def judge(scenario, crashes, effort, **_):
         expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
         return judge_with(expectation)
 

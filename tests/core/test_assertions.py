@@ -225,4 +225,4 @@ def test_passing_slow_writes_changes_no_long_run(name, monkeypatch):
         expected, _ = simulating.play(seed, 0, planned)
         assert found.tolist() == expected.tolist()
     assert skipping.events == simulating.events
-    assert skipping._driver.events < simulating._driver.events
+    assert skipping._simulators[0].driver.events < simulating._simulators[0].driver.events

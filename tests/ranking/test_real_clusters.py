@@ -50,7 +50,10 @@ def test_writes_that_outlast_the_largest_timeouts_end_the_fit(write_ms, is_ranke
     ("keys", "omission"),
     [
         ({"event": [PAUSES], "stalls": (1, 100)}, "replaces the scenario's own stalls"),
-        ({"event": [PAUSES | {"who": 1}]}, "events that are not repeated stalls"),
+        (
+            {"event": [{"do": "isolate", "who": 1, "at_ms": 5, "for_ms": 5}]},
+            "events that do not repeat",
+        ),
         ({"on": "followed"}, "although stop.on is"),
     ],
 )

@@ -124,7 +124,7 @@ def test_a_timing_leaves_out_the_set_up_of_the_worker(monkeypatch):
 @pytest.mark.parametrize(("workers", "seconds"), [(1, 4 * 2), (2, 2 * 2), (16, 2)])
 def test_each_cluster_adds_the_time_of_its_stalls(monkeypatch, workers, seconds):
     timed = []
-    monkeypatch.setattr(PointJudge, "measure", lambda _, point, stage: timed.append(point))
+    monkeypatch.setattr(PointJudge, "measure", lambda _, point, effort: timed.append(point))
     monkeypatch.setattr(estimate, "time", SimpleNamespace(monotonic=itertools.count(0, 2).__next__))
     monkeypatch.setattr(estimate, "_STALLS_LIMIT_S", None)
     spec = Spec.from_dict({"sweep": {key: AXES[key] for key in ("under", "cluster.nodes")}})

@@ -8,9 +8,9 @@ import pytest
 import raftfast
 from raftfast.sweeps.export import export
 from raftfast.sweeps.filters import order, parse_conditions
+from raftfast.sweeps.merging import merge
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.merging import merge
 from raftfast.sweeps.storage.opening import open_to_write
 
 POINTS = [

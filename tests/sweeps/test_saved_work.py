@@ -65,7 +65,9 @@ def test_a_recommendation_checks_no_cluster_twice(monkeypatch, stalls):
     spec = etcd(range(500, 1100, 10), latency=[1, 150])
     with raftfast.sweep(spec, stalls=stalls, **ONE) as points:
         points.recommend()
-    tasks = [task for _, batch, _ in calls for task in batch if task.function is PointJudge.measure]
+    tasks = [
+        task for *_, batch in calls for task in batch.tasks if task.function is PointJudge.measure
+    ]
     distinct = {(task.function, spec.simulated(task.point), task.arguments) for task in tasks}
     assert len(tasks) == len(distinct) > 2
 

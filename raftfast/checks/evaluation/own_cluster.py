@@ -17,7 +17,7 @@ from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.hazards import network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.own_faults import begins_with_crash, choose_faults
-from raftfast.runs.long_run.precision import INTERPRETED, ROUGH, VERDICT
+from raftfast.runs.long_run.precision import ROUGH
 from raftfast.runs.long_run.stalls import has_slow_writes
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.scenario import Scenario
@@ -59,12 +59,12 @@ def measure_own_cluster(
     needs_only_verdict = not is_saved and all(map(_is_absolute_rate_limit, thresholds))
     effort = Effort.SETTLED if needs_only_verdict else Effort.CONFIRMED
     try:
-        judge = own_judge(scenario, jobs)
+        judge = own_judge(scenario, effort, jobs)
         is_sampled = not is_wanted and engine.name() == engine.PYTHON
         if is_sampled and judge.is_costly:
             return None
         size = ROUGH if is_sampled else None
-        evidence = settled_rate(judge, min(rate_limits, default=math.inf), effort, size)
+        evidence = settled_rate(judge, min(rate_limits, default=math.inf), size)
     except RaftfastError as error:
         return OwnCluster(Evidence.of_error(error), ClusterRecord({}, guarded))
     return OwnCluster(evidence, ClusterRecord(_figures(evidence), guarded))
@@ -84,25 +84,24 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     return figures
 
 
-def own_judge(scenario: Scenario, jobs: int | None = 1) -> ClusterJudge:
+def own_judge(
+    scenario: Scenario, effort: Effort = Effort.SETTLED, jobs: int | None = 1
+) -> ClusterJudge:
     """Return the judge of a scenario with its own stalls and crashes, or raise RunError."""
     if has_lasting_fault(scenario):
         raise RunError(OTHER_FAULTS)
-    precision = VERDICT
     if engine.name() == engine.PYTHON and network_may_depose(scenario):
-        precision = INTERPRETED._replace(screens_leaders=True)
-    crashes = OWN.crashes_of(scenario)
-    return ClusterJudge(OWN.cluster(scenario), crashes, precision, jobs=cores.workers(jobs))
+        effort = Effort.ADDED  # A whole sample would take minutes.
+    cluster, crashes = OWN.cluster(scenario), OWN.crashes_of(scenario)
+    return ClusterJudge(cluster, crashes, effort, screens_leaders=True, jobs=cores.workers(jobs))
 
 
-def settled_rate(
-    judge: ClusterJudge, limit: float, effort: Effort = Effort.SETTLED, size: int | None = None
-) -> Evidence:
+def settled_rate(judge: ClusterJudge, limit: float, size: int | None = None) -> Evidence:
     """Measure the rate as precisely as a limit requires, or raise RaftfastError.
 
     The error is a NoLeaderError if the cluster keeps no leader, and thus has no finite rate.
     """
-    evidence = judge.measure(effort, limit, size=size).required()
+    evidence = judge.measure(limit, size=size).required()
     cluster = judge.cluster
     if evidence.rate.low > limit or not has_other_candidates(cluster):
         return evidence

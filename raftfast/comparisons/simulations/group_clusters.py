@@ -9,18 +9,21 @@ from typing import Any
 
 from msgspec.structs import replace as replace_fields
 
+from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import Progress
-from raftfast.comparisons.prices import measure_clusters
 from raftfast.comparisons.result import Compared
-from raftfast.comparisons.running_clusters import with_prices, with_running_clusters
+from raftfast.comparisons.running_clusters import excusing_unsurvivable, sample_size, with_prices
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
-from raftfast.runs.long_run.evidence import LEADERLESS_MAX
+from raftfast.runs.long_run.evidence import LEADERLESS_MAX, Effort
 from raftfast.runs.long_run.expectation import Expectation, interval_fields
 from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.own_faults import choose_faults
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
+from raftfast.sweeps.cluster_runs import Task, measuring
+from raftfast.sweeps.columns import CLUSTERS
+from raftfast.sweeps.point_judge import PointJudge
 from raftfast.sweeps.storage.stall_columns import lacks_code
 lazy from raftfast.sweeps.results import SweepResult
 
@@ -57,13 +60,27 @@ def with_group_clusters(
     faults = _faults(result, [scenario for one in by_group for scenario in one.values()])
     if faults is None:
         return compared
-    if len(groups) == 1 and suspects.items() <= groups[0].items():
-        compared = with_running_clusters(compared, by_group[0], faults, jobs, progress)
+    is_single = len(groups) == 1 and suspects.items() <= groups[0].items()
+    stalls = result.table.stalls
+    points = [point for group in groups for point in group.values()]
+    is_stored = not stalls.is_final and all(point in stalls.contenders for point in points)
+    size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH)
+    if is_single:
+        size = sample_size(faults, compared.trials)
+    if isinstance(progress, DetailedProgress):
+        progress.begin(CLUSTERS)
     else:
-        averaged, count = _averages(by_group, faults, jobs)
+        progress = None  # A plain function counts only groups.
+    with result._measurements.session(progress):
+        clusters = _measured(result, groups, faults, None if is_stored else size)
+        (suspected,) = _measured(result, [{} if is_single else suspects], faults, precisions.ROUGH)
+    if is_single:
+        compared = with_prices(compared, by_group[0], faults, clusters[0])
+        compared = excusing_unsurvivable(compared, by_group[0], faults, jobs)
+    else:
+        averaged, count = _averages(clusters, shares_seed=is_stored)
         # A stuck cluster has a capped time and no elections, which would improve an average.
-        scenarios = {value: spec.scenario(point) for value, point in suspects.items()}
-        stuck = _stuck_outside_averages(scenarios, averaged, faults, jobs)
+        stuck = _stuck_outside_averages(suspected, averaged)
         stuck_points = {value: suspects[value] for value in stuck}
         compared = with_prices(compared, by_group[0], faults, averaged | stuck)
         compared = replace(
@@ -76,37 +93,40 @@ def with_group_clusters(
     return replace(compared, _not_measured={**compared._not_measured, **without_code})
 
 
+def _measured(
+    result: SweepResult, groups: Sequence[Points], faults: Faults, size: int | None
+) -> list[dict[str, RunningCluster]]:
+    """Measure points with `size` crashes, or else as the sweep has. The file keeps the results."""
+    own = () if result.faults else (faults,)
+    tasks = []
+    for number, group in enumerate(groups):
+        for point in group.values():
+            if size is None:
+                tasks.append(measuring(point, Effort.PRECISE))
+            else:  # Each group gets other random numbers, so that the errors of an average shrink.
+                tasks.append(Task(PointJudge.compared_cluster, point, (number, size, *own)))
+    results = iter(result._measurements.results(tasks))
+    return [{value: RunningCluster(next(results), faults) for value in group} for group in groups]
+
+
 def _averages(
-    by_group: Sequence[Mapping[str, Scenario]], faults: Faults, jobs: int
+    clusters: Sequence[Mapping[str, RunningCluster]], shares_seed: bool
 ) -> tuple[dict[str, RunningCluster], int]:
     """Return each value's average cluster, and the number of groups in the averages."""
-    # Each group gets other random numbers, so that the errors of an average shrink.
-    sides = {
-        f"{number} {value}": scenario.replace(seed=(scenario.seed + number) % 2**64)
-        for number, scenarios in enumerate(by_group)
-        for value, scenario in scenarios.items()
-    }
-    size = max(precisions.DEFAULT.size // len(by_group), precisions.ROUGH)
-    measured = dict(measure_clusters(sides, faults, size, jobs))
-    clusters = [
-        {value: measured[f"{number} {value}"] for value in group}
-        for number, group in enumerate(by_group)
-    ]
     usable = [group for group in clusters if _is_comparable(group.values())] or clusters[:1]
-    averaged = {value: _averaged([group[value] for group in usable]) for value in by_group[0]}
+    averaged = {
+        value: _averaged([group[value] for group in usable], shares_seed) for value in clusters[0]
+    }
     return averaged, len(usable)
 
 
 def _stuck_outside_averages(
-    suspects: Mapping[str, Scenario],
-    averaged: Mapping[str, RunningCluster],
-    faults: Faults,
-    jobs: int,
+    suspects: Mapping[str, RunningCluster], averaged: Mapping[str, RunningCluster]
 ) -> dict[str, RunningCluster]:
-    """Return the suspects' clusters that are stuck, although their value's average is not."""
+    """Return the suspects that are stuck, although their value's average is not."""
     return {
         value: cluster
-        for value, cluster in measure_clusters(suspects, faults, precisions.ROUGH, jobs)
+        for value, cluster in suspects.items()
         if value in averaged and _is_stuck(cluster) and not _is_stuck(averaged[value])
     }
 
@@ -126,10 +146,10 @@ def _faults(result: SweepResult, scenarios: Sequence[Scenario]) -> Faults | None
     if result.faults is None:
         return choose_faults(scenarios)
     # The comparison has not asked for these clusters, so a failed one must not end it.
-    return replace_fields(result.faults, are_stalls_given=False, are_crashes_given=False)
+    return result.faults.unrequested()
 
 
-def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:
+def _averaged(clusters: Sequence[RunningCluster], shares_seed: bool) -> RunningCluster:
     expectations = [cluster.expectation for cluster in clusters if cluster.expectation]
     if not expectations:
         return clusters[0]
@@ -139,8 +159,12 @@ def _averaged(clusters: Sequence[RunningCluster]) -> RunningCluster:
         means[field.name] = None if None in values else fmean(values)
     for name in (*FAILOVERS, "needless_per_month"):
         estimates = [(getattr(one, name), *one.interval(name)) for one in expectations]
-        below = math.hypot(*(value - low for value, low, _ in estimates)) / len(estimates)
-        above = math.hypot(*(high - value for value, _, high in estimates)) / len(estimates)
+        below = _error_of_mean([value - low for value, low, _ in estimates], shares_seed)
+        above = _error_of_mean([high - value for value, _, high in estimates], shares_seed)
         means |= interval_fields(name, means[name], means[name] - below, means[name] + above)
     first = clusters[0]
     return first._replace(evidence=replace_fields(first.evidence, expectation=Expectation(**means)))
+
+
+def _error_of_mean(errors: Sequence[float], shares_seed: bool) -> float:
+    return fmean(errors) if shares_seed else math.hypot(*errors) / len(errors)

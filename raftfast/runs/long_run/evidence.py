@@ -15,13 +15,16 @@ _UNKNOWN_RATE = MonthlyRate(math.inf, math.inf, math.inf)
 
 
 class Effort(IntEnum):
-    """How much the judge simulates."""
+    """What the judge measures. Up to PRECISE, each effort includes the earlier ones."""
 
-    GLANCE = 0  # Like ROUGH, but it stops early if the rate is far above the limit.
-    ROUGH = 1  # Only the rate, from a small sample.
-    PRECISE = 2  # The failovers and the rate, from the whole sample.
-    SETTLED = 3  # Only the rate, as precisely as the limit requires.
-    CONFIRMED = 4  # PRECISE and SETTLED together.
+    GLANCE = 1  # Like COUNT, but it stops early if the rate is far above the limit.
+    COUNT = 2  # Only the rate, from the smallest sample.
+    ROUGH = 3  # The failovers and the rate, from a small sample.
+    PRECISE = 4  # The same, from the whole sample.
+    SETTLED = 5  # Only the rate, as precisely as the limit requires.
+    CONFIRMED = 6  # PRECISE and SETTLED together.
+    ADDED = 7  # Like CONFIRMED, but from a small sample, because the trials time the failover.
+    FAILOVERS = 8  # Like PRECISE, but the rate omits the elections from loss and delays.
 
 
 class Reason(StrEnum):
@@ -42,13 +45,11 @@ class Evidence(Struct, frozen=True):
     """The result of a measurement.
 
     Attributes:
-        effort: The effort that was spent. It is GLANCE only if the measurement stopped early.
         rate: The needless elections. They are infinite if there is a `flaw`.
         leaderless: The fraction of crashes after which no leader lasts, although a quorum remains.
         expectation: All figures, including `rate`, if the effort has timed the failovers.
     """
 
-    effort: Effort
     rate: MonthlyRate
     leaderless: float = 0.0
     expectation: Expectation | None = None
@@ -56,7 +57,7 @@ class Evidence(Struct, frozen=True):
 
     @classmethod
     def of_flaw(cls, reason: Reason, text: str) -> Evidence:
-        return cls(Effort.ROUGH, _UNKNOWN_RATE, flaw=Flaw(reason, text))
+        return cls(_UNKNOWN_RATE, flaw=Flaw(reason, text))
 
     @classmethod
     def of_error(cls, error: RaftfastError) -> Evidence:
@@ -76,6 +77,11 @@ class Evidence(Struct, frozen=True):
         if self.flaw is None or self.flaw.reason in (Reason.NO_LEADER, Reason.DEPOSED):
             return ""
         return self.flaw.text
+
+    @property
+    def has_stopped_early(self) -> bool:
+        """Whether the judge has found a high rate of elections, but has not counted it."""
+        return self.flaw is None and self.rate.high == math.inf
 
     @property
     def replaces_leader(self) -> bool:

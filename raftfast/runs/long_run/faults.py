@@ -124,6 +124,10 @@ class Faults(Struct, frozen=True):
             "crashes_per_month": self.crashes_per_month if self.are_crashes_given else None,
         }
 
+    def unrequested(self) -> Faults:
+        """Return the same faults for a caller that can do without a cluster that fails."""
+        return replace(self, are_stalls_given=False, are_crashes_given=False)
+
     def or_given_in(self, earlier: Faults) -> Faults:
         """Take the stalls and the crashes from an earlier request, unless this one gives them."""
         faults = self

@@ -32,12 +32,14 @@ from .expectation import Expectation
 from .limit import NEEDLESS_MAX
 from .network import Network
 from .player import HEARTBEATS_MAX, Player, episodes
-from .precision import EXACT, ROUGH, Precision
+from .precision import EXACT, ROUGH
 from .rate import NO_ELECTIONS, MonthlyRate
 from .self_ending import SelfEnding, find_self_ending
 from .stalls import StallRate, scenario_stall_rates
 from .trials import LongTrials
 
+_ONLY_RATE = Effort.GLANCE, Effort.COUNT, Effort.SETTLED
+_SETTLING = Effort.SETTLED, Effort.CONFIRMED, Effort.ADDED
 _FIRST_CRASHES = 3
 _CLEAR_MARGINS = 3
 """A rough rate suffices if it exceeds the limit by this many margins of error."""
@@ -46,10 +48,15 @@ _SIZE_WITH_EARLY_ELECTIONS = EXACT // 3
 
 
 class ClusterJudge:
-    """Measures one cluster. Several measurements share their trials.
+    """Measures one cluster with one effort. Several measurements share their trials.
 
     All repeated events of the cluster count. The estimate plays `stalls` instead of their stalls.
-    Its trials run in up to `jobs` threads, which does not change the result.
+
+    Args:
+        size: The number of crashes, instead of the effort's usual number.
+        screens_leaders: Whether a cluster that keeps no leader is rejected before its trials.
+        rejects_above: A rate so high that the caller needs no precise figure beyond it.
+        jobs: The maximum number of threads, which does not change the result.
 
     Attributes:
         progress: A function to call with the crashes so far. Its total is 0, which means unknown.
@@ -61,28 +68,39 @@ class ClusterJudge:
         self,
         cluster: Scenario,
         crashes_per_month: float,
-        precision: Precision | None = None,
+        effort: Effort = Effort.PRECISE,
+        *,
         stalls: Sequence[StallRate] | None = None,
+        size: int | None = None,
+        screens_leaders: bool = False,
+        rejects_above: float = math.inf,
         jobs: int = 1,
     ) -> None:
         self.cluster = cluster
-        self._jobs = jobs
         self._crashes = crashes_per_month
-        self._precision = precision or precisions.DEFAULT
+        self._effort = effort
         self._stalls = scenario_stall_rates(cluster) if stalls is None else stalls
+        precision = precisions.for_effort(effort, cluster, size)
+        self._precision = precision._replace(rejected_per_month=rejects_above)
+        self._screens_leaders = screens_leaders
+        self._jobs = jobs
 
-    def measure(
-        self,
-        effort: Effort,
-        limit: float = NEEDLESS_MAX,
-        *,
-        size: int | None = None,
-    ) -> Evidence:
+    def measure(self, limit: float = NEEDLESS_MAX, *, size: int | None = None) -> Evidence:
         """Return the cluster's figures, or the reason why it has none.
 
-        `size` replaces the precision's number of crashes. Raises RaftfastError if a simulation
-        fails.
+        `size` replaces the judge's number of crashes. Raises RaftfastError if a simulation fails.
         """
+        return self._evidence(self._effort, limit, size)
+
+    def rough_rate(self, size: int | None = None) -> MonthlyRate:
+        """Return the rate from the first trials of the sample, or raise RaftfastError."""
+        return self._evidence(Effort.COUNT, NEEDLESS_MAX, size).required().rate
+
+    def is_far_above(self, limit: float) -> bool:
+        """Return whether the first two trials of the sample already rule out a limit."""
+        return self._evidence(Effort.GLANCE, limit, size=None).has_stopped_early
+
+    def _evidence(self, effort: Effort, limit: float, size: int | None) -> Evidence:
         try:
             return self._measure(effort, limit, size or self._precision.size)
         except (NoLeaderError, UnmeasurableError) as error:
@@ -90,29 +108,27 @@ class ClusterJudge:
 
     def _measure(self, effort: Effort, limit: float, size: int) -> Evidence:
         require_ending_events(self.cluster)
-        if self._precision.screens_leaders:
+        if self._screens_leaders:
             if not has_timely_heartbeats(self.cluster):
                 raise NoLeaderError("the timeouts end before the next heartbeat")
             if not has_other_candidates(self.cluster):
-                return Evidence(effort, NO_ELECTIONS)
+                return Evidence(NO_ELECTIONS)
             self._require_lasting_leaders()
-        if effort == Effort.GLANCE:
-            if per_month := self._trials.rate_far_above(limit):
-                return Evidence(effort, MonthlyRate(per_month, limit, math.inf))
-            effort = Effort.ROUGH
+        if effort == Effort.GLANCE and (per_month := self._trials.rate_far_above(limit)):
+            return Evidence(MonthlyRate(per_month, limit, math.inf))
 
-        times_failovers = effort in (Effort.PRECISE, Effort.CONFIRMED)
+        times_failovers = effort not in _ONLY_RATE
         if not times_failovers:
             size = min(size, ROUGH)
         rate = self._estimate(size)
         leaderless = 0.0
-        if self._precision.screens_leaders and has_spare_voter(self.cluster):
+        if self._screens_leaders and has_spare_voter(self.cluster):
             leaderless = self._trials.leaderless(size)
         is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
-        if effort >= Effort.SETTLED and leaderless <= LEADERLESS_MAX and not is_whole_sample:
+        if effort in _SETTLING and leaderless <= LEADERLESS_MAX and not is_whole_sample:
             rate = self._settled(rate, size, limit)
         expectation = rate.added_to(self._expectation(size)) if times_failovers else None
-        return Evidence(effort, rate, leaderless, expectation)
+        return Evidence(rate, leaderless, expectation)
 
     @property
     def is_costly(self) -> bool:
@@ -191,7 +207,7 @@ class ClusterJudge:
 
     @cached_property
     def _player(self) -> Player:
-        return Player(self.cluster, HEARTBEATS_MAX if self._precision.screens_leaders else math.inf)
+        return Player(self.cluster, HEARTBEATS_MAX if self._screens_leaders else math.inf)
 
     def _require_lasting_leaders(self) -> None:
         """A cluster that loses every leader is the slowest to simulate, so look for that first."""
@@ -214,7 +230,7 @@ class ClusterJudge:
         rate = self._network.rate(self._trials.rate(size), size)
         if self._event_run is None:
             return rate
-        if self._precision.screens_leaders:
+        if self._screens_leaders:
             require_available(self._event_run.tally(size))
         return self._event_run.rate(rate, size)
 

@@ -70,28 +70,27 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
     already_shown = ("point", *query.sort_columns, *query.per, *result.keys_swept, *ranges)
     extra = [name for name in _extra_columns(result, query) if name not in already_shown]
     where = query.where
-    with result.unchanging():
-        region_keys = _sampled_choices(result, query.per) if query.seeks_best_per_group else []
-        points = []
-        if query.question is None or region_keys:
-            points = _ranked_points(result, query)
+    region_keys = _sampled_choices(result, query.per) if query.seeks_best_per_group else []
+    points = []
+    if query.question is None or region_keys:
+        points = _ranked_points(result, query)
+        result._measure(query.sort_columns)
+    with result.unchanging():  # The groups have places in the columns of this snapshot.
+        finished = result["point"].astype(np.int64)
         groups = _groups(result, points, query.per, query.key_filters)
         if region_keys:
             _add_regions(result, query, groups, region_keys, points)
-        measured: dict[int, dict[str, Any]] = {}
-        if query.question is not None:
-            measured = _recommend(result, query, groups)
-        elif query.seeks_best_per_group:
+        if query.question is None and query.seeks_best_per_group:
             _add_alternatives(result, groups, query.by)
-
-        candidates = [group.points for group in groups]
-        if query.frontier is not None:
-            candidates = _frontiers(result, query, groups)
-        displayed = [best_first[: query.count] for best_first in candidates]
-        rows = _rows_with_bounds(result, query, ranges, extra, list(chain.from_iterable(displayed)))
-        without_election = len(result.without_election(query.by))
-        if query.question is None:
-            measured = _deciding_values(result, where, list(rows))
+        frontiers = _frontiers(result, query, groups) if query.frontier else None
+    measured: dict[int, dict[str, Any]] = {}
+    if query.question is not None:
+        measured = _recommend(result, query, groups, finished)
+    candidates = [group.points for group in groups] if frontiers is None else frontiers
+    displayed = [best_first[: query.count] for best_first in candidates]
+    rows = _rows_with_bounds(result, query, ranges, extra, list(chain.from_iterable(displayed)))
+    if query.question is None:
+        measured = _deciding_values(result, where, list(rows))
 
     for point, cells in measured.items():
         rows[point].update((name, cell) for name, cell in cells.items() if name in rows[point])
@@ -110,7 +109,7 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         per=query.per,
         frontier=query.frontier,
         groups=groups,
-        without_election=without_election,
+        without_election=len(result.without_election(query.by)),
         keys=_displayed_keys(result.keys_swept, query.per, query.by, rows.values()),
         ranges=ranges,
         ends=result.interval_of(query.by),
@@ -136,13 +135,18 @@ def led_by(result: SweepColumns, ranking: BestPoints, recommended: Collection[in
 
 
 def _recommend(
-    result: SweepColumns, query: Query, groups: Sequence[Group]
+    result: SweepColumns, query: Query, groups: Sequence[Group], finished: Ints
 ) -> dict[int, dict[str, Any]]:
     """Give each group its recommendation. Return the measured stall metrics, by point."""
     assert query.question is not None
     measured: dict[int, dict[str, Any]] = {}
-    finished = result["point"].astype(np.int64)
-    with result._progress(0) as progress, result._measurements.session(progress):
+    done = 0
+
+    def report(*_: int) -> None:
+        if progress:
+            progress(done, len(groups))
+
+    with result._progress(len(groups), "groups") as progress, result._measurements.session(report):
         for group in groups:
             found = recommend_in_group(result, query.question, finished[group.places], query.count)
             group.points = found.points
@@ -150,6 +154,8 @@ def _recommend(
             measured |= found.cells
             if group.recommendation:
                 group.alternatives = len(group.recommendation.decision.tied)
+            done += 1
+            report()
     return measured
 
 

@@ -16,10 +16,12 @@ from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from raftfast.sweeps.storage.point_table import ROUGH
 from .decision.configurations import ABSENT, arrange_grid
+from .needless_limit import NEEDLESS
+from .preparation import prepare_search
 from .readings import NoSettingsError, Question
 from .recommendation import SweepRecommendation
-from .recommender import Search
-from .verification.knowledge import RATE
+from .recommender import run_search
+from .shown_rows import Shown
 
 
 class Recommended(NamedTuple):
@@ -38,17 +40,20 @@ def recommend_in_group(
 ) -> Recommended:
     """Make a recommendation among the points of a group, and measure its `count` best rows."""
     with suppress(NoSettingsError):
-        search = Search.of(result, question, points)
-        found = search.run(listed=count, is_explained=False)
+        search = prepare_search(result, question, points)
+        found = run_search(result, search, Shown(count, is_explained=False))
         rows = found.decision.order[: found.decision.qualifies.sum()].tolist()
         worst_points = [int(found.points[row, found.worst_condition(row)]) for row in rows]
         cells = {}
         for row, point in zip(rows[:count], worst_points, strict=False):
-            values = search.known.values[row]
-            figures = values[found.worst_condition(row)].copy()
-            if not np.isnan(figures).any():
-                figures[RATE : RATE + 3] = values[values[:, RATE].argmax(), RATE : RATE + 3]
-                cells[point] = dict(zip(STALL_COLUMNS, figures.tolist(), strict=True))
+            values = found.stall_values(row, found.worst_condition(row))
+            if not np.isnan(values).any():
+                rates = found.figures[NEEDLESS]
+                highest = rates.at((row, int(np.nanargmax(rates.value[row]))))
+                cells[point] = dict(zip(STALL_COLUMNS, values, strict=True))
+                cells[point].update(
+                    zip([NEEDLESS, *result.interval_of(NEEDLESS)], highest, strict=True)
+                )
                 cells[point][ROUGH] = bool(found.is_rough[row].any())
         return Recommended(worst_points, cells, found)
     return Recommended([], {})

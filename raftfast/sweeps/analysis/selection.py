@@ -91,8 +91,8 @@ class GridColumn:
         grid = result.spec._grid
         total = grid.total + len(result.spec.parts.points)
         places = np.append(grid.combinations, np.arange(grid.total, total))
+        points_in_order = result.ranked(name, largest=largest, where=where)
         with result.unchanging():
-            points_in_order = result.ranked(name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
             columns = [
                 numeric_column(result, column) for column in (name, *result.interval_of(name))

@@ -4,8 +4,8 @@ import sqlite3
 
 from raftfast.errors import InputError
 from raftfast.statistics.histograms import rows
-from raftfast.sweeps.earlier.migration import OLDEST
 from . import sql_schema
+from .earlier.migration import OLDEST
 
 _OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 

@@ -1,13 +1,12 @@
 """The columns of a sweep's *stall metrics*: the failovers and needless elections of its points.
 
-A point is measured when its values are first read, and the file keeps them. The values do not
-depend on earlier queries: the *contenders*, which decide the sweep's own recommendation, have the
-precise values that the sweep has stored, and all other points have *rough* values from a small
-sample.
+A query measures the points that it needs, and the file keeps their values. These do not depend on
+earlier queries: the *contenders*, which decide the sweep's own recommendation, have the precise
+values that the sweep has stored, and all other points have *rough* values from a small sample.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -25,9 +24,6 @@ _SLOW_DIVISOR = 8
 """A measurement is at least this much slower if it is precise or interpreted, or if it has slow
 writes, or loss or delays that may depose a leader."""
 _MISSING = [math.nan] * len(STALL_COLUMNS)
-
-Measure = Callable[[Sequence[int]], Iterator[dict[int, StallRecord | str]]]
-"""Yields the stall metrics of some points, or the reasons why they have none, a batch at a time."""
 
 
 def allows_rough(spec: Spec) -> bool:
@@ -60,16 +56,16 @@ class _Stored(NamedTuple):
 
 
 class StallColumns:
-    """Reads the stall metrics of a results file, and has the missing ones measured.
+    """The stall metrics of a results file. Reading them measures nothing.
 
     Attributes:
         faults: The stalls and crashes, or None if the trials judge the sweep.
     """
 
-    def __init__(self, store: Store, codes: Mapping[str, Any], measure: Measure) -> None:
+    def __init__(self, store: Store, codes: Mapping[str, Any]) -> None:
         self._store = store
         self._codes = codes
-        self._measure = measure
+        self._added = _Stored(None, {}, {})  # The file may not accept these.
         self._stored = _Stored(None, {}, {})
         store.meta.note_faults()
         self.faults = store.meta.faults()
@@ -115,6 +111,14 @@ class StallColumns:
     def contenders(self) -> dict[int, list[float]]:
         return self._store.meta.precise_metrics()
 
+    def awaits_contenders(self) -> bool:
+        """Return whether the sweep has yet to measure its contenders, after its latest trials."""
+        meta = self._store.meta
+        if self.faults is None or meta.is_outdated() or meta.has_contenders():
+            return False
+        # Shards with code have measured all their points precisely.
+        return not self.is_final or self.has_rough_points
+
     @cached_property
     def has_rough_points(self) -> bool:
         return any(self.are_rough(range(self.spec.size)))
@@ -156,22 +160,31 @@ class StallColumns:
         numbers = (values[position] for values in self.values(points))
         return [None if math.isnan(number) else number for number in numbers]
 
-    def values(self, points: Sequence[int]) -> list[list[float]]:
-        """Return the STALL_COLUMNS of these finished points, and measure the missing ones."""
+    def missing(self, points: Iterable[int]) -> list[int]:
+        """Return those of these finished points that are not measured yet, but can be."""
+        if self.is_final:
+            return []
         _, records, problems = self.stored()
-        missing = [
+        return [
             point
             for point in points
             if not (point in self.contenders or point in problems or self._record(records, point))
         ]
-        if missing and not self.is_final:
-            for outcomes in self._measure(missing):
-                for point, outcome in outcomes.items():
-                    if isinstance(outcome, str):
-                        problems[point] = outcome
-                    else:
-                        records[point] = outcome
-                self._store.meta.offer_stall_outcomes(outcomes)
+
+    def add(self, outcomes: Mapping[int, StallRecord | str]) -> None:
+        """Keep the stall metrics of some points, or the reasons why they have none."""
+        for known in (self._added, self.stored()):
+            for point, outcome in outcomes.items():
+                if isinstance(outcome, str):
+                    known.problems[point] = outcome
+                else:
+                    known.records[point] = outcome
+        if outcomes:
+            self._store.meta.offer_stall_outcomes(outcomes)
+
+    def values(self, points: Sequence[int]) -> list[list[float]]:
+        """Return the STALL_COLUMNS of these finished points, with nan for the `missing` ones."""
+        records = self.stored().records
         unknown = StallRecord(_MISSING, is_rough=False)
         return [
             self.contenders.get(point) or records.get(point, unknown).values for point in points
@@ -181,7 +194,8 @@ class StallColumns:
         revision = self._store.file.revision()
         if revision != self._stored.revision:
             meta = self._store.meta
-            self._stored = _Stored(revision, meta.stall_records(), meta.stall_problems())
+            records = meta.stall_records() | self._added.records
+            self._stored = _Stored(revision, records, meta.stall_problems() | self._added.problems)
         return self._stored
 
     def _record(self, records: Mapping[int, StallRecord], point: int) -> StallRecord | None:

@@ -59,10 +59,11 @@ class SweepFile:
         """Return whether these are the same stalls and crashes as the stored ones."""
         return self._store.meta.has_faults(faults)
 
-    def keep_precise_stall_metrics(self, values_by_point: Mapping[int, Sequence[float]]) -> None:
+    def keep_contenders(self, values_by_point: Mapping[int, Sequence[float]]) -> None:
         """Store the values that replace rough ones in the rows, if the file can be written."""
-        if values_by_point != self._store.meta.precise_metrics():
-            self._store.meta.keep_precise_metrics(values_by_point)
+        meta = self._store.meta
+        if not meta.has_contenders() or values_by_point != meta.precise_metrics():
+            meta.keep_precise_metrics(values_by_point)
 
     def counted_rates(self) -> dict[int, float]:
         return self._store.meta.counted_rates()
@@ -89,6 +90,11 @@ class SweepFile:
     def damage_error(self, problem: str) -> InputError:
         """Return the error for stored data that cannot be decoded."""
         return self._store.file.damaged(problem)
+
+    @property
+    def is_unchanging(self) -> bool:
+        """Whether this thread is within `unchanging`, where no running cluster is measured."""
+        return self._store.file.in_transaction
 
     def unchanging(self) -> AbstractContextManager[None]:
         """Return a context in which reads do not see the points that a running sweep adds."""

@@ -87,8 +87,8 @@ def test_a_missing_baseline_is_not_blamed_for_an_unchecked_limit():
 def test_the_elections_of_stalls_and_of_spikes_add_up():
     spikes = {"latency": {"mixture": [[1 - 1e-7, 2], [1e-7, 3000]]}, "ordered": True}
     _, alone = checked(**spikes)
-    code, result = checked(40, **spikes, **pauses(3000))
-    assert alone.value > 15
+    code, result = checked(35, **spikes, **pauses(3000))
+    assert alone.value == pytest.approx(4 * 35.04e6 * 1e-7, rel=0.1)  # The heartbeats of four links
     assert (code, result.value) == (3, pytest.approx(alone.value + 30, rel=0.1))
 
 

@@ -20,7 +20,10 @@ from raftfast.scenarios.faults.fault_events import _KEYS
 from raftfast.scenarios.schema import Event
 from tests.support.command import raftfast as command
 
-pytestmark = pytest.mark.usefixtures("in_tmp_path", "both")
+pytestmark = [
+    pytest.mark.usefixtures("in_tmp_path", "both"),
+    pytest.mark.filterwarnings("ignore:.*never happens:raftfast.Notice"),
+]
 slow = pytest.mark.slow
 
 VERBS = typing.get_args(typing.get_type_hints(Event)["do"])

@@ -28,7 +28,7 @@ def long_trials(preset, stalls, **keys):
 def test_the_stages_count_the_stalls_of_each_length_once(has_memory, crashes, months):
     rate = StallRate("pause", lambda ms: 5000 * max(1 - ms / 1000, 0))
     schedule = Schedule([ScreenedStall(rate)], 50, 1, Precision(), True, has_memory, crashes)
-    planned, indexes, weights = schedule.faults(crashes, 0)
+    planned, indexes, weights, _ = schedule.faults(crashes, [0])
     assert schedule.months(crashes) == months
     assert weights[indexes == 1].sum() == crashes * months
     assert (np.diff(planned[:, c.EPISODE_AT]) >= 0).all()
@@ -46,7 +46,7 @@ def test_the_stages_are_small_if_they_count_only_deposing_stalls(
 ):
     rate = StallRate("pause", lambda ms: 5000 * max(1 - ms / 1000, 0))
     stall = ScreenedStall(rate, harmless_ms, deposing_ms=deposing_ms)
-    planned, indexes, weights = Schedule([stall], 50, 1, Precision()).faults(1, 0)
+    planned, indexes, weights, _ = Schedule([stall], 50, 1, Precision()).faults(1, [0])
     is_early = (indexes == 0) & (weights < weights.max())
     shortest_ms = planned[is_early, c.EPISODE_LENGTH].min() / 1e6
     assert (len(planned) < 1500) == is_small
@@ -58,9 +58,9 @@ def test_the_stages_are_small_if_they_count_only_deposing_stalls(
 def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
     skipped = []
 
-    def watched(self, *arguments, play=Player.play):
-        played = play(self, *arguments)
-        skipped.append(self._worker.ensemble.heartbeat_skipping.events)
+    def watched(self, simulator, *arguments, play=Player._play):
+        played = play(self, simulator, *arguments)
+        skipped.append(simulator.worker.ensemble.heartbeat_skipping.events)
         return played
 
     def grow(self, trial, grow=Worker.grow):
@@ -72,7 +72,7 @@ def test_small_stages_give_the_same_rates_with_less_work(strategy, monkeypatch):
         trials = long_trials("etcd", (5000, (100, 8000)), strategy=strategy)
         return trials.rate_far_above(1), trials._player.events - sum(skipped)
 
-    monkeypatch.setattr(Player, "play", watched)
+    monkeypatch.setattr(Player, "_play", watched)
     monkeypatch.setattr(Worker, "grow", grow)
     rate, events = measure()
     monkeypatch.setattr(Schedule, "relies_on_deposing_stalls", False)
@@ -155,7 +155,8 @@ def test_kept_timeouts_have_about_the_elections_of_plain_runs():
 @pytest.mark.slow
 def test_rare_long_stalls_are_found_among_very_many_short_ones():
     lengths = {"mixture": [[1 - 1e-6, 74], [1e-6, 1000]]}
-    trials = long_trials("paper", (1e5, lengths), latency_ms=0.1)
+    # With a processing time, no bound shows that the short stalls are harmless.
+    trials = long_trials("paper", (1e5, lengths), latency_ms=0.1, process_ms=0.001)
     assert trials.has_stages
     assert trials.rate(240).value == pytest.approx(0.1 * MONTH_DAYS, rel=0.1)
 

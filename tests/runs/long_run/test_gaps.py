@@ -219,7 +219,7 @@ def test_a_plain_run_answers_if_the_delays_are_always_long():
     per_month = figures(scenario).needless_per_month
     assert 1 / 2 < per_month / plain_run(scenario, 100, per_month)["leader_changes"] < 2
 
-    rare = ClusterJudge(scenario.replace(election=(900, 1800)), 1, QUICK).measure(Effort.ROUGH)
+    rare = ClusterJudge(scenario.replace(election=(900, 1800)), 1, Effort.COUNT).measure()
     assert rare.reason == Reason.UNMEASURABLE and rare.rate.value == math.inf
 
 

@@ -6,7 +6,6 @@ from raftfast import InputError, Scenario
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.hazards import Hazards, find_hazards, network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.precision import QUICK
 from raftfast.runs.margins import margin_ms
 from raftfast.runs.problems import as_subjects, assess
 from raftfast.scenarios.strategies.named_strategies import all_strategies
@@ -132,4 +131,4 @@ def test_the_highest_harmless_loss_causes_no_elections(name):
     losses = [1e-6, 1e-5, 1e-4, 3e-4, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1]
     clusters = [Scenario.of(name, nodes=3, loss=loss) for loss in losses]
     *_, highest = (one for one in clusters if not network_may_depose(one))
-    assert ClusterJudge(highest, 1, QUICK).measure(Effort.ROUGH).rate.value < 0.01
+    assert ClusterJudge(highest, 1, Effort.COUNT).measure().rate.value < 0.01

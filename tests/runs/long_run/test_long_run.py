@@ -11,6 +11,7 @@ from raftfast._util.units import MONTH_DAYS
 from raftfast.core import constants
 from raftfast.runs.long_run import player
 from raftfast.runs.long_run.expectation import failover_metrics
+from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.memory import forgets_stalls
 from raftfast.runs.long_run.precision import Precision
 from raftfast.runs.long_run.schedule import Schedule, ScreenedStall
@@ -171,10 +172,11 @@ def test_both_backends_play_the_same_episodes(monkeypatch):
 def test_intervals_cover_the_truth_despite_state_within_a_trial():
     rng = np.random.default_rng(1)
     population = rng.exponential(size=10**6) + rng.uniform(0, 2, 10**6)
-    truth = failover_metrics(np.split(population, 10))
+    truth = failover_metrics(population, np.arange(population.size) % 10, trials=10)
     covered = dict.fromkeys(("failover_ms", "failover_tail_ms", "failover_p99_ms"), 0)
     for _ in range(200):
-        found = failover_metrics([rng.exponential(size=50) + rng.uniform(0, 2) for _ in range(40)])
+        times = [rng.exponential(size=50) + rng.uniform(0, 2) for _ in range(40)]
+        found = failover_metrics(np.concatenate(times), np.arange(40).repeat(50), trials=40)
         for name in covered:
             covered[name] += found[f"{name}_ci95_low"] <= truth[name] <= found[f"{name}_ci95_high"]
     assert all(178 <= count <= 199 for count in covered.values()), covered
@@ -191,8 +193,8 @@ def test_stalls_too_short_to_simulate_still_count_as_time_without_a_leader():
 @pytest.mark.slow
 def test_elections_without_a_fault_add_to_those_of_stalls():
     lossy = PAPER.replace(**{"network.loss": 0.03})
-    alone = expectation_for(lossy, (1e-3, (500, 600))).needless_per_month
-    both = expectation_for(lossy, (alone / MONTH_DAYS, (500, 600))).needless_per_month
+    alone = ClusterJudge(with_stalls(lossy, (1e-3, (500, 600))), 1).rough_rate().value
+    both = ClusterJudge(with_stalls(lossy, (alone / MONTH_DAYS, (500, 600))), 1).rough_rate().value
     assert both == pytest.approx(2 * alone, rel=0.25)
 
 
@@ -211,7 +213,7 @@ def test_frequent_harmless_stalls_shorten_a_trial_only_if_the_strategy_may_learn
 def test_a_shorter_timeout_only_adds_stalls_to_the_schedule():
     (rate,) = scenario_stall_rates(with_stalls(PAPER, (0.3, (0, 1000))))
     few, many = (
-        Schedule([ScreenedStall(rate, harmless_ms)], 50, 1, Precision()).faults(1, 0)[0]
+        Schedule([ScreenedStall(rate, harmless_ms)], 50, 1, Precision()).faults(1, [0])[0]
         for harmless_ms in (900, 100)
     )
     assert len(few) == pytest.approx(48 + 0.03 * 48 * MONTH_DAYS, abs=1)

@@ -12,7 +12,7 @@ import pytest
 
 import raftfast
 from raftfast import Scenario
-from raftfast.runs.long_run import cluster
+from raftfast.runs.long_run import precision
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as command
 
@@ -73,7 +73,9 @@ def test_the_interpreted_backend_counts_loss_with_a_smaller_sample(monkeypatch):
         return json.loads(command(*line, cwd=".").stdout)["expectation"]
 
     compiled = expectation()
-    monkeypatch.setattr(cluster, "engine", SimpleNamespace(name=lambda: "python", PYTHON="python"))
+    monkeypatch.setattr(
+        precision, "engine", SimpleNamespace(name=lambda: "python", PYTHON="python")
+    )
     smaller = expectation()
     assert smaller[RATE] == pytest.approx(compiled[RATE], rel=0.5)
     assert smaller["failover_ms_ci95_high"] > compiled["failover_ms_ci95_high"]
@@ -168,7 +170,8 @@ def test_ranked_timeouts_meet_their_limit_with_latency_spikes():
     fitted = board.scenario("uniform").replace(
         kind="steady", duration_ms="10 days", limit_ms="10 days"
     )
-    assert raftfast.run(fitted, trials=3)["leader_changes.mean"] * 3 < 5
+    # The changes include the monthly crash.
+    assert raftfast.run(fitted, trials=9)["leader_changes.mean"] * 3 < 5
 
 
 CAUSES = {

@@ -19,7 +19,7 @@ def test_a_long_rest_gets_only_the_stalls_that_were_left_out():
     (rate,) = scenario_stall_rates(with_stalls(Scenario.preset("paper"), (2000, (1, 1000))))
     stall = ScreenedStall(rate, harmless_ms=999.999)
     schedule = Schedule([stall], 75, 1, precision.DEFAULT, rest_heartbeats=1536)
-    planned, _, weights = schedule.faults(1.0, 0)
+    planned, _, weights, _ = schedule.faults(1.0, [0])
     added_ms = planned[weights == 0, c.EPISODE_LENGTH] / NS_PER_MS
     assert added_ms.size > 5
     assert added_ms.max() < stall.harmless_ms
@@ -43,7 +43,7 @@ def test_a_few_elections_a_month_from_spikes_are_clearly_above_the_limit(seed):
     """Plain runs of this cluster have five elections a month."""
     keys = {"nodes": 3, "latency": {"p50": 10, "p99": 30.1}, "network.ordered": False}
     cluster = Scenario.of("logcabin", electionTimeoutMilliseconds=150, seed=seed, **keys)
-    assert ClusterJudge(cluster, 1).measure(Effort.SETTLED).rate.low > 1
+    assert ClusterJudge(cluster, 1, Effort.SETTLED).measure().rate.low > 1
 
 
 def test_a_plain_run_replaces_only_the_network_part_of_the_interval():

@@ -50,7 +50,7 @@ def test_an_interval_uses_student_s_t_and_never_begins_below_zero():
 
 def test_failovers_have_a_mean_a_slowest_tenth_and_a_percentile():
     """The trials have means of 498.5 to 502.5 ms."""
-    found = failover_metrics([np.arange(first, 1001.0, 5) for first in range(1, 6)])
+    found = failover_metrics(np.arange(1, 1001.0), np.arange(1000) % 5, trials=5)
     names = "failover_ms", "failover_tail_ms", "failover_p99_ms", "failover_ms_ci95_high"
     expected = 500.5, 950.5, 990.01, 500.5 + 2.776 * 0.5**0.5
     assert [found[name] for name in names] == pytest.approx(expected, abs=0.01)

@@ -10,12 +10,18 @@ from scipy.stats import norm
 
 from raftfast.output.reports.sweep.recommendation_text import RecommendationText
 from raftfast.output.reports.sweep.tied_sweep import tied_sweep
-from raftfast.sweeps.analysis.decision import regret
 from raftfast.sweeps.analysis.decision.close_calls import narrow_miss, narrow_pass
 from raftfast.sweeps.analysis.decision.regret import Costs, Objections, Preference
 from raftfast.sweeps.analysis.decision.ties import find_ties
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from tests.support.invented_sweeps import TIMEOUT, estimates, limit, recommended, spec_of
+from tests.support.invented_sweeps import (
+    TIMEOUT,
+    decision_of,
+    estimates,
+    limit,
+    recommended,
+    spec_of,
+)
 
 ADAPTIVE = {"metric": "election_ms.p99", "precision": 0.01, "max_trials": 4000}
 PAIR = spec_of({TIMEOUT: [1000, 2000]})
@@ -24,7 +30,7 @@ PAIR = spec_of({TIMEOUT: [1000, 2000]})
 def decide(costs, limits, defects, margins_ms=()):
     objections = Objections(np.zeros(len(defects), dtype=int), np.zeros(len(defects)))
     preferences = {row: Preference(margin_ms, row) for row, margin_ms in enumerate(margins_ms)}
-    return regret.decide(costs, limits, defects, objections, preferences)
+    return decision_of(costs, limits, defects, objections, preferences)
 
 
 @pytest.mark.parametrize(("sign", "values"), [("<=", [8, 9, 11, 12]), (">=", [12, 11, 9, 8])])

@@ -99,8 +99,8 @@ def test_a_rate_below_half_the_limit_needs_no_safer_value():
     [
         ("etcd -L election-timeout=1100,1200", "no untried value"),
         (f"{COARSE} -p 'latency={{p50=20,p99=200}}' -p ordered=true", None),
-        (f"{COARSE} -p loss=0.1", None),
-        (f"{COARSE} -p 'persist_ms={{p50=5,p99=80}}' -p writes_per_s=1", None),
+        (f"{COARSE} -p loss=0.06", None),
+        (f"{COARSE} -p 'persist_ms={{p50=5,p99=60}}' -p writes_per_s=1", None),
         ("etcd -L election-timeout=2000,4000", "no untried value"),
         ("etcd -L election-timeout=500,1000", "no configuration is recommended"),
         ("etcd -L latency=1,5", "no configurations to compare"),

@@ -92,7 +92,7 @@ def test_only_the_contenders_become_precise(precise):
         recommendation = result.recommend()
         assert recommendation.rows()[0]["rough"] is False
         assert any(row["rough"] for row in recommendation.rows())
-        assert "rough rows" in " ".join(str(recommendation).split())
+        assert "small samples" in " ".join(str(recommendation).split())
 
 
 def test_every_format_says_which_points_are_rough(tmp_path):
@@ -110,7 +110,7 @@ def test_every_format_says_which_points_are_rough(tmp_path):
     assert parquet.read_table(io.BytesIO(texts["parquet"]))["rough"].to_pylist() == flags
     for options in (["--per", "scale,latency"], ["--worst"], ["--frontier", "needless_per_month"]):
         table = command.raftfast("top", "s.db", "--by", "failover_ms", *options, cwd=tmp_path)
-        assert "rough rows" in " ".join(table.stdout.split())
+        assert "small samples" in " ".join(table.stdout.split())
 
 
 def test_shards_workers_and_interruptions_change_nothing(tmp_path, monkeypatch):
@@ -278,7 +278,7 @@ def test_a_sweep_without_a_choice_stays_rough():
     with raftfast.sweep("paper", vary=vary, scale=12, trials=10, **OPTIONS) as result:
         assert result["rough"].all()
         assert result.recommend().is_rough.all()
-        assert "rough rows" in " ".join(str(result).split())
+        assert "small samples" in " ".join(str(result).split())
 
 
 @pytest.mark.parametrize("wanted", ["true", "false"])

@@ -34,6 +34,8 @@ _QUANTITIES = {
     "rate.availability": "availability",
     NEEDLESS: "number of needless elections a month",
 }
+ROUGH_MARK = "~"
+"""This precedes a figure in a table if it comes from a small sample."""
 VISIBLE_REGRET = 0.005
 """A smaller regret would be printed as 0 %."""
 _CONDITIONS_COMPARED = 100

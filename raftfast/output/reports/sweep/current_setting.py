@@ -2,12 +2,15 @@
 
 import math
 
+import numpy as np
+
 from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.output.reports.rates import rate_text, rates_instead
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.statistics.metric import RATE
-from raftfast.sweeps.analysis.decision.cells import is_time
+from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
+from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import Reason, SweepRecommendation
 from .configuration_names import ConfigurationNames, format_value
 from .rejections import rejection
@@ -23,7 +26,7 @@ def against_current(names: ConfigurationNames) -> list[str]:
     if recommendation.qualifies(current) and _is_as_good(recommendation, current, winner):
         return [f"Your {name} is as good."]
     change = _change(recommendation, current, winner)
-    rates = "" if recommendation.by == RATE else _rates(recommendation, current, winner)
+    rates = "" if recommendation.by == NEEDLESS else _rates(recommendation, current, winner)
     reason = recommendation.reason(current)
     sentence = f"That is {change} your {name}{rates}" if change else ""
     if reason is None or (sentence and rates and reason == Reason.UNSTABLE):
@@ -40,26 +43,39 @@ def _is_as_good(recommendation: SweepRecommendation, current: int, winner: int) 
 
 
 def _change(recommendation: SweepRecommendation, current: int, winner: int) -> str:
-    """Return the words between "That is" and the current setting, or "" if it has no result."""
+    """Return the words between "That is" and the current setting, or "" for lack of a figure."""
     values = recommendation.estimates.value
     old, new = (values[row, recommendation.worst_condition(row)] for row in (current, winner))
-    if math.isnan(old):
+    if math.isnan(old) or _is_rough(recommendation, current) or _is_rough(recommendation, winner):
         return ""
     if not (is_time(recommendation.by) and old):
         return f"a change from {format_value(old, recommendation.by)} with"
     if abs(new - old) <= BAND * old:
         return "about the same as with"
-    about = "roughly " if recommendation.is_rough[current].any() else ""
     if new >= 2 * old:
-        return f"{about}{times_as(new / old)} long as with"
-    return f"{about}{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
+        return f"{times_as(new / old)} long as with"
+    return f"{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
+
+
+def _is_rough(recommendation: SweepRecommendation, row: int) -> bool:
+    is_rough = recommendation.is_rough[row, recommendation.worst_condition(row)]
+    return bool(is_rough) and is_from_stalls(recommendation.by)
+
+
+def _highest_rate(recommendation: SweepRecommendation, row: int) -> float:
+    """Return a row's highest precise rate, or nan. A small sample suffices for "hardly any"."""
+    rates = recommendation.figures[NEEDLESS].value[row]
+    failure = recommendation.unstable.get(row)
+    if failure and not math.isfinite(failure.evidence.rate.high):
+        return math.nan
+    if recommendation.highest_rates[row] < RARE_RATE:
+        return 0.0
+    return float(np.fmax.reduce(rates, where=recommendation.is_precise[row], initial=math.nan))
 
 
 def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> str:
-    old, new = (float(recommendation.highest_rates[row]) for row in (current, winner))
-    failure = recommendation.unstable.get(current)
-    is_known = math.isfinite(old + new) and not (failure and failure.has_stopped_early)
-    if not is_known or max(old, new) < RARE_RATE:
+    old, new = (_highest_rate(recommendation, row) for row in (current, winner))
+    if math.isnan(old + new) or max(old, new) < RARE_RATE:
         return ""
     if new < RARE_RATE:
         return f", which has {rate_text(old, 'needless election')}"

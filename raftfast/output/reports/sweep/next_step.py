@@ -35,8 +35,6 @@ class NextCommands:
 
     def settle_or_check(self, *, stall_metrics_are_unsure: bool) -> list[Item]:
         recommendation = self.recommendation
-        if self._winner_needs_code:
-            return ["To measure precisely, resume the sweep with its code:", self._resume()]
         # If a small fraction of the configurations tie, a narrower sweep may be the next step.
         if narrower := tied_sweep(recommendation, self.command):
             return narrower
@@ -69,15 +67,6 @@ class NextCommands:
     def check_needs_code(self) -> bool:
         unchecked = self.recommendation.unchecked
         return bool(unchecked and unchecked.missing_code)
-
-    @property
-    def _winner_needs_code(self) -> bool:
-        """Whether the winner is rough only because its shards were merged without their code."""
-        recommendation = self.recommendation
-        winner = recommendation.winner
-        if winner is None or not (recommendation.has_choice and recommendation.is_default):
-            return False
-        return bool(recommendation.is_rough[winner].any()) and not recommendation.is_outdated
 
     @property
     def _path(self) -> str:

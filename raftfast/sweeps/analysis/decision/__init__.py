@@ -1,1 +1,1 @@
-"""Orders the configurations of a sweep by their worst regret. Nothing here simulates."""
+"""Orders the configurations of a sweep, and applies its rules. No running cluster is measured."""

@@ -8,8 +8,21 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast._util.type_aliases import Bools, Floats
+from raftfast._util.type_aliases import Bools, Floats, Ints
 from raftfast.sweeps.filters import Condition
+
+
+class CellEstimate(NamedTuple):
+    """One value of `Estimates`."""
+
+    value: float
+    low: float
+    high: float
+
+    def widened(self, factor: float) -> CellEstimate:
+        low = self.low - (factor - 1) * (self.value - self.low)
+        high = self.high + (factor - 1) * (self.high - self.value)
+        return CellEstimate(self.value, low, high)
 
 
 class Estimates(NamedTuple):
@@ -18,6 +31,13 @@ class Estimates(NamedTuple):
     value: Floats
     low: Floats
     high: Floats
+
+    def at(self, cell: tuple[int, int]) -> CellEstimate:
+        return CellEstimate._make(numbers.item(cell) for numbers in self)
+
+    def set(self, cells: tuple[int | Ints, int], estimate: CellEstimate) -> None:
+        for numbers, number in zip(self, estimate, strict=True):
+            numbers[cells] = number
 
 
 @dataclass(frozen=True)

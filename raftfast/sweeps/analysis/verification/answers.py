@@ -1,22 +1,22 @@
-"""Answers the open questions of a search. This is the only part of the search that simulates."""
+"""Answers the open questions of a search, by simulating or by applying the rules."""
 
 import math
 from collections.abc import Sequence
 
 import numpy as np
 
-from raftfast.runs.long_run.evidence import Evidence, Reason
+from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems
 from raftfast.sweeps.analysis.decision.regret import Preference
 from raftfast.sweeps.cluster_runs import Task, measuring
-from raftfast.sweeps.point_judge import PointJudge, Stage
+from raftfast.sweeps.measurements import Measurements
+from raftfast.sweeps.point_judge import PointJudge
 from .confirmation import conditions_to_confirm
-from .knowledge import RATE, Knowledge
-from .measurements import Measurements
-from .questions import Need, Topic
+from .knowledge import Knowledge
+from .steps import Need, Topic
 
-_SIMULATED = Topic.CLUSTER, Topic.TRIALS, Topic.LEADER
+_SIMULATED = Topic.CLUSTER, Topic.TRIALS, Topic.LEADER_LASTS
 
 
 def answer(
@@ -32,9 +32,9 @@ def answer(
         if topic == Topic.RULES:
             _apply_rules(known, problems, row)
         elif topic == Topic.MARGIN:
-            known.preferences[row] = _preference(known, problems, measurements.judge, row)
+            known.rules.preferences[row] = _preference(known, problems, measurements.judge, row)
         elif topic == Topic.HAZARDS:
-            known.confirmations[row] = _confirmation(known, measurements.judge, row)
+            known.samples.to_settle[row] = _columns_to_settle(known, measurements.judge, row)
 
     simulated = [need for need in needs if need.topic in _SIMULATED]
     _measure_current_leases(simulated, known, measurements, problems)
@@ -42,29 +42,29 @@ def answer(
     for need, result in zip(simulated, results, strict=True):
         cell = need.row, need.column
         if need.topic == Topic.CLUSTER:
-            known.record(cell, need.stage, result)
+            known.record(cell, need.effort, result)
         elif need.topic == Topic.TRIALS:
-            assert known.setup.bounds is not None
-            known.setup.bounds.sharpen(cell, need.stage, *result)
+            assert known.hopes.bounds is not None
+            known.hopes.bounds.sharpen(cell, need.effort, *result)
         else:
-            known.probed.add(cell)
+            known.samples.probed.add(cell)
             if result:
                 known.reject(cell, Evidence.of_flaw(Reason.DEPOSED, result))
-    known.refresh_costs(list({need.row for need in simulated}))
+    known.hopes.refresh(list({need.row for need in simulated}))
 
 
 def _task(known: Knowledge, need: Need) -> Task:
     point = int(known.setup.grid.points[need.row, need.column])
     if need.topic == Topic.TRIALS:
-        return Task(PointJudge.further_trials, point, (known.setup.question.by, int(need.stage)))
-    if need.topic == Topic.LEADER:
+        return Task(PointJudge.further_trials, point, (known.setup.question.by, int(need.effort)))
+    if need.topic == Topic.LEADER_LASTS:
         return Task(PointJudge.leader_problem, point)
-    longest_ms = known.setup.longest_ms
-    if need.stage != Stage.CONFIRMED and longest_ms == math.inf:
-        return measuring(point, need.stage)  # An export has the same task.
-    is_limited = need.stage == Stage.CONFIRMED and known.needless_max < math.inf
-    limit = known.needless_max if is_limited else NEEDLESS_MAX
-    return measuring(point, need.stage, limit, longest_ms)
+    longest_ms = known.setup.excused_above_ms
+    if need.effort != Effort.SETTLED and longest_ms == math.inf:
+        return measuring(point, need.effort)  # An export has the same task.
+    is_limited = need.effort == Effort.SETTLED and known.constraints.needless_max < math.inf
+    limit = known.constraints.needless_max if is_limited else NEEDLESS_MAX
+    return measuring(point, need.effort, limit, longest_ms)
 
 
 def _apply_rules(known: Knowledge, problems: ConfigurationProblems, row: int) -> None:
@@ -84,13 +84,13 @@ def _preference(
     return Preference(problems.margin_ms(row), label)
 
 
-def _confirmation(known: Knowledge, judge: PointJudge, row: int) -> list[int]:
+def _columns_to_settle(known: Knowledge, judge: PointJudge, row: int) -> list[int]:
     if known.setup.needs_figures:  # The winner's rates are precise anyway.
         return []
     points = known.setup.grid.points[row].tolist()
-    columns = [column for column in known.required_columns if known.is_usable[row, column]]
+    columns = [column for column in known.required_columns if known.setup.is_usable[row, column]]
     clusters = {column: judge.cluster(points[column]) for column in columns}
-    rates = dict(enumerate(np.nan_to_num(known.values[row, :, RATE]).tolist()))
+    rates = dict(enumerate(np.nan_to_num(known.samples.rates[row]).tolist()))
     return conditions_to_confirm(clusters, rates)
 
 
@@ -103,10 +103,10 @@ def _measure_current_leases(
     """The leases that the current configuration loses set the limit in each condition."""
     asked = dict.fromkeys(need.column for need in needs if need.topic == Topic.CLUSTER)
     has_leases = known.setup.has_leases
-    columns = [one for one in asked if has_leases[one] and one not in known.current_leases]
+    columns = [one for one in asked if has_leases[one] and one not in known.leases.current]
     if not columns:
         return
     points = known.setup.grid.points[:, columns].max(axis=0).tolist()
-    arguments = tuple(problems.safeguards.kept_keys), known.setup.longest_ms
+    arguments = tuple(problems.safeguards.kept_keys), known.setup.excused_above_ms
     tasks = [Task(PointJudge.current_lost_leases, point, arguments) for point in points]
-    known.current_leases.update(zip(columns, measurements.results(tasks), strict=True))
+    known.leases.current.update(zip(columns, measurements.results(tasks), strict=True))

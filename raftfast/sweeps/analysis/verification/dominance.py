@@ -51,9 +51,9 @@ class Dominance:
         """Return whether each configuration is at most as safe as this one."""
         return self._among(row, (self._safety <= self._safety[:, [row]]).all(axis=0))
 
-    def median_above(self, row: int, is_open: Bools) -> int:
-        """Bisect: return the median of the open configurations whose failure would reject `row`."""
-        is_candidate = self.safer(row) & is_open
+    def median_of_safer(self, row: int, is_undecided: Bools) -> int:
+        """Bisect: return the median of the undecided rows whose failure would reject `row`."""
+        is_candidate = self.safer(row) & is_undecided
         rows = self._by_margin[is_candidate[self._by_margin]]
         return int(rows[(rows.size - 1) // 2]) if rows.size else row
 

@@ -11,23 +11,20 @@ from collections.abc import Callable
 import numpy as np
 
 from raftfast._util.type_aliases import Bools, Floats, Ints
+from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.own_faults import times_failover
 from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.scenario import Scenario
 from raftfast.sweeps.analysis.decision.cells import Cells
-from raftfast.sweeps.point_judge import Stage
 from raftfast.sweeps.specs.spec import Spec
-
-Cell = tuple[int, int]
-"""The row of a configuration and the column of a condition."""
-Rows = slice | list[int]
+from .samples import Cell, Rows
 
 _STATISTICS = {"failover_ms": "mean", "failover_p99_ms": "p99"}
 _TAIL_WEIGHTS = {"p90": 0.5, "p95": 0.4, "p99": 0.1}
 """Each percentile stands for the trials up to the next one, so the sum is below the tail's mean."""
 _TAIL_SPREAD = 2.5
 """The relative error of that sum rarely exceeds this number divided by the root of the trials."""
-_ERRORS = {Stage.ROUGH: 2.5, Stage.PRECISE: 1.5}
+_ERRORS = {Effort.ROUGH: 2.5, Effort.PRECISE: 1.5}
 """After further trials, a bound lies this many standard errors below their estimate."""
 
 
@@ -55,7 +52,7 @@ class TrialBounds:
         is_unrelated = cells_where(_is_unrelated)
         self._has_memory = cells_where(has_memory)
         self.is_tight = ~is_unrelated & ~self._has_memory
-        self._sharpened: dict[Cell, Stage] = {}
+        self._sharpened: dict[Cell, Effort] = {}
         self.expected_ms, self._lowest_ms = _read(cells, "election_ms", metric)
         if self._has_memory.any():
             _, detections_ms = _read(cells, "detect_ms", metric)
@@ -76,16 +73,16 @@ class TrialBounds:
         rows = [row for row in longest_first[firsts].tolist() if bounds_ms[row].any()]
         return [(row, int(bounds_ms[row].argmax())) for row in rows]
 
-    def next_stage(self, cell: Cell) -> Stage:
-        """Return the stage of the further trials that would raise a bound, or NONE."""
-        if not self.is_tight[cell] or self._sharpened.get(cell) == Stage.PRECISE:
-            return Stage.NONE
-        return Stage.PRECISE if cell in self._sharpened else Stage.ROUGH
+    def next_effort(self, cell: Cell) -> Effort | None:
+        """Return the effort of the further trials that would raise a bound, if any would."""
+        if not self.is_tight[cell] or self._sharpened.get(cell) == Effort.PRECISE:
+            return None
+        return Effort.PRECISE if cell in self._sharpened else Effort.ROUGH
 
-    def sharpen(self, cell: Cell, stage: Stage, time_ms: float, error_ms: float) -> None:
-        self._sharpened[cell] = stage
+    def sharpen(self, cell: Cell, effort: Effort, time_ms: float, error_ms: float) -> None:
+        self._sharpened[cell] = effort
         self.expected_ms[cell] = time_ms
-        self._lowest_ms[cell] = max(time_ms - _ERRORS[stage] * error_ms, 0)
+        self._lowest_ms[cell] = max(time_ms - _ERRORS[effort] * error_ms, 0)
 
     def lower_if_refuted(self, cell: Cell, at_most_ms: float) -> bool:
         """Heed the longest time that a measurement allows. Return whether any bound has changed."""

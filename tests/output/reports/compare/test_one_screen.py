@@ -101,13 +101,12 @@ def test_a_heading_calls_the_key_election_ms_the_election_timeout():
 
 
 @pytest.mark.slow
-@pytest.mark.follows("`raftfast top`")
 @pytest.mark.usefixtures("rough_rates")
-def test_compare_measures_repeated_stalls_or_says_that_its_trials_omit_them():
+def test_compare_measures_repeated_stalls_under_every_stop_rule():
     scenario = raftfast.Scenario.of("paper", nodes=3, event=[HOURLY])
     Path("cluster.toml").write_text(scenario.to_toml())
     variants = "cluster.toml -L election=150..300,500..1000 -n 100"
-    assert OMITS_STALLS in printed(f"compare {variants} -p on=followed")
+    assert "needless elections" in printed(f"compare {variants} -p on=followed")
     assert "needless elections" in printed(f"compare {variants} -p on=committed")
     printed(f"sweep {variants} -L nodes=3,5 -o a.db")
     assert "needless elections" in printed("compare a.db --by election")

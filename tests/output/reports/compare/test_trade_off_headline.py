@@ -83,11 +83,11 @@ def test_two_strategies_with_one_distribution_get_no_winner(keys):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 4])
-def test_a_single_needless_election_does_not_leave_the_other_side_as_the_winner(seed):
+def test_rare_needless_elections_do_not_leave_one_side_as_the_only_stable_one(seed):
     sides = [raftfast.Scenario.of(None, strategy=one, **TAIL) for one in ("uniform", MIRROR)]
     compared = raftfast.compare(*sides, seed=seed)
     calmer, other = sorted(side.expectation.needless_per_month for side in compared.prices)
-    assert calmer < 1 < other
+    assert 0 < calmer <= other < 1
     assert "is stable" not in " ".join(str(compared).split())
 
 

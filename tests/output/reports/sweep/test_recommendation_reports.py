@@ -170,7 +170,7 @@ def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, 
     ],
 )
 def test_output_without_a_recommendation_runs_no_check(folder, distant, monkeypatch, line):
-    monkeypatch.setattr(ClusterRuns, "results", None)
+    monkeypatch.setattr(ClusterRuns, "each_batch", None)
     assert printed(folder, line)
 
 

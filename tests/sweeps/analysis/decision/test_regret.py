@@ -5,9 +5,9 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.decision.regret import Costs, Objection, Objections, decide
+from raftfast.sweeps.analysis.decision.regret import Costs, Objection, Objections
 from tests.support.examples import seeds
-from tests.support.invented_sweeps import estimates, limit
+from tests.support.invented_sweeps import decision_of, estimates, limit
 
 NAN = math.nan
 
@@ -24,7 +24,7 @@ def decided(
     )
     is_unstable = np.isin(np.arange(len(values)), unstable)
     objections = Objections(Objection.UNSTABLE * is_unstable, 1.0 * is_unstable)
-    return decide(costs, limits, np.where(counts, 0, np.inf), objections, preferences={})
+    return decision_of(costs, limits, np.where(counts, 0, np.inf), objections, preferences={})
 
 
 def test_the_smallest_worst_regret_wins():

@@ -26,9 +26,9 @@ def tasks(monkeypatch):
     names = []
     run = cluster_runs._run
 
-    def recorded(judge, batch, batch_s):
-        results = run(judge, batch, batch_s)
-        names.extend(task.name for task in batch[: len(results)])
+    def recorded(faults, spec, batch):
+        results = run(faults, spec, batch)
+        names.extend(task.name for task in batch.tasks[: len(results)])
         return results
 
     monkeypatch.setattr(cluster_runs, "_run", recorded)

@@ -8,9 +8,11 @@ import pytest
 from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
 from raftfast.runs.long_run.hazards import Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
+from raftfast.sweeps.analysis.recommender import run_search, with_tolerances
+from raftfast.sweeps.analysis.shown_rows import Shown
 from raftfast.sweeps.analysis.verification import confirmation
-from raftfast.sweeps.analysis.verification.measurements import Measurements
-from raftfast.sweeps.point_judge import PointJudge, Stage, stored_evidence
+from raftfast.sweeps.measurements import Measurements
+from raftfast.sweeps.point_judge import PointJudge, stored_evidence
 from tests.support.invented_sweeps import (
     HEARTBEAT,
     TIMEOUT,
@@ -100,7 +102,7 @@ class NearTheLimit(ScriptedRuns):
     def _result(self, task):
         super()._result(task)
         rate = 1.02 if task.point < 137 else 0.5
-        margin = 0.01 if task.arguments == (Stage.PRECISE,) else 0.1
+        margin = 0.01 if task.arguments == (Effort.PRECISE,) else 0.1
         return stored_evidence([100.0] * 9 + [rate, rate - margin, rate + margin])
 
 
@@ -109,16 +111,17 @@ def test_rates_that_only_a_precise_sample_decides_are_bisected_too():
     runs = NearTheLimit(spec, has_stalls=True)
     needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
     assert recommended(spec, limits=[needless], runs=runs).winner == 137
-    assert sum(stage == Stage.PRECISE for _, stage in runs.tasks) < 40
+    assert sum(effort == Effort.PRECISE for _, effort in runs.tasks) < 40
 
 
 def test_a_listed_row_with_an_open_rate_is_measured_although_it_has_inherited_a_failure():
     spec = spec_of({TIMEOUT: list(range(1000, 21_000, 100))})
     needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
-    search = search_of(spec, limits=[needless], runs=NearTheLimit(spec, has_stalls=True))
-    found = search.run(listed=spec.size)
+    runs = NearTheLimit(spec, has_stalls=True)
+    found = recommended(spec, limits=[needless], runs=runs, listed=spec.size)
     assert set(found.unstable) == set(range(137))
-    assert (needless.estimates.value[:137] == 1.02).all()
+    assert (found.limits[0].estimates.value[:137] == 1.02).all()
+    assert needless.is_met.all() and not needless.estimates.value.any()  # It was only given.
 
 
 @pytest.mark.parametrize(
@@ -129,7 +132,7 @@ def test_a_small_sample_rejects_a_configuration_only_far_above_the_limit(
 ):
     class Noisy(ScriptedRuns):
         def _result(self, task):
-            is_first_sample = task.arguments == (Stage.STABLE,)
+            is_first_sample = task.arguments == (Effort.GLANCE,)
             self.checks[0] = rated(first_rate) if is_first_sample else clearly_rated(true_rate)
             return super()._result(task)
 
@@ -151,7 +154,7 @@ def test_more_frequent_heartbeats_are_not_rejected_with_rarer_ones():
 def test_a_listed_row_is_measured_although_it_has_inherited_a_failure():
     spec = spec_of({TIMEOUT: list(range(1000, 4000, 100))})
     runs = ScriptedRuns(spec, dict.fromkeys(range(20), clearly_rated(9)))
-    found = search_of(spec, runs=runs).run(listed=30)
+    found = recommended(spec, runs=runs, listed=30)
     assert set(found.unstable) == set(range(20))
 
 
@@ -169,7 +172,7 @@ def test_up_to_four_conditions_are_confirmed_unless_their_rates_are_precise(
     spec = spec_of({TIMEOUT: [1000, 2000], "nodes": [3, 4, 5, 6, 7]})
     runs = ScriptedRuns(spec, has_stalls=has_stalls)
     assert recommended(spec, runs=runs).winner == 0
-    assert [stage for _, stage in runs.tasks].count(Stage.CONFIRMED) == count
+    assert [effort for _, effort in runs.tasks].count(Effort.SETTLED) == count
 
 
 def test_the_harshest_conditions_are_chosen_by_each_measure_in_turn():
@@ -211,7 +214,7 @@ def test_the_estimate_is_the_winners_highest_rate():
 def test_a_winner_is_precise_in_every_condition_if_the_sweep_has_stalls():
     runs = ScriptedRuns(GRID, has_stalls=True)
     assert recommended(GRID, runs=runs).winner == 0
-    assert {(point, Stage.PRECISE) for point in range(3)} <= set(runs.tasks)
+    assert {(point, Effort.PRECISE) for point in range(3)} <= set(runs.tasks)
 
 
 def tolerating(stalls_ms, asked):
@@ -234,8 +237,8 @@ def test_the_tolerance_covers_the_extremes_from_the_lowest_latency():
     runs = ScriptedRuns(GRID)
     asked = []
     runs.tolerated_stall_ms = tolerating({0: 90, 2: 80}, asked).tolerated_stall_ms
-    search = search_of(GRID, runs=runs)
-    assert search.with_tolerances(search.run(listed=None)).tolerated_ms == 80
+    result, search = search_of(GRID, runs=runs)
+    assert with_tolerances(search, run_search(result, search, Shown())).tolerated_ms == 80
     assert asked == [(0, math.inf), (2, 90)]
 
 

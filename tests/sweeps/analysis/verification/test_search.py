@@ -9,11 +9,15 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.faults import Faults
+from raftfast.sweeps.analysis.conclusion import conclude
+from raftfast.sweeps.analysis.preparation import prepare_search
 from raftfast.sweeps.analysis.readings import Question
-from raftfast.sweeps.analysis.recommender import Search
-from raftfast.sweeps.analysis.verification.questions import Need, Topic
-from raftfast.sweeps.point_judge import PointJudge, Stage, stored_evidence
+from raftfast.sweeps.analysis.recommender import run_search
+from raftfast.sweeps.analysis.shown_rows import Shown
+from raftfast.sweeps.cluster_runs import measuring
+from raftfast.sweeps.point_judge import PointJudge, stored_evidence
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
 from tests.support.examples import seeds
@@ -52,17 +56,32 @@ def random_sweep(rng):
     }
 
 
-def all_precise(search):
-    cells = np.argwhere(search.known.is_usable).tolist()
-    return [Need(Topic.CLUSTER, row, column, Stage.PRECISE) for row, column in cells]
+def default_search(result):
+    return prepare_search(result, Question(result, None, (), None, None))
+
+
+def all_precise(result):
+    search = default_search(result)
+    cells = [tuple(cell) for cell in np.argwhere(search.known.setup.is_usable).tolist()]
+    tasks = [measuring(int(search.known.setup.grid.points[cell]), Effort.PRECISE) for cell in cells]
+    with search.measurements.session(None):
+        for cell, evidence in zip(cells, search.measurements.results(tasks), strict=True):
+            search.known.record(cell, Effort.PRECISE, evidence)
+        search.known.hopes.refresh(slice(None))
+        return conclude(result, search, search.decide())
+
+
+def only_winner(result):
+    search = default_search(result)
+    with search.measurements.session(None):
+        return run_search(result, search, Shown(1, is_explained=False))
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-def test_the_winner_is_as_good_as_that_of_measuring_every_point(monkeypatch, seed):
+def test_the_winner_is_as_good_as_that_of_measuring_every_point(seed):
     with raftfast.sweep(**random_sweep(random.Random(seed)), jobs=1) as result:
         found = result.recommend()
-        monkeypatch.setattr(Search, "_stored_needs", all_precise)
-        exact = result.recommend()
+        exact = all_precise(result)
     assert exact.is_precise.all()
     assert found.is_precise[found.winner].all()
     assert not found.is_precise.all()
@@ -75,16 +94,14 @@ def test_the_winner_is_as_good_as_that_of_measuring_every_point(monkeypatch, see
 def test_a_rough_time_rules_out_no_point_whose_trials_are_fast(monkeypatch):
     precise_ms = [1000, 900]
 
-    def measure(_judge, point, stage):
-        time_ms = precise_ms[point] if stage == Stage.PRECISE else 1200
+    def measure(_judge, point, effort):
+        time_ms = precise_ms[point] if effort == Effort.PRECISE else 1200
         return stored_evidence([time_ms, time_ms - 10, time_ms + 10] * 3 + [0, 0, 0])
 
     monkeypatch.setattr(PointJudge, "measure", measure)
     vary = {"election_ms": ["150..300", "200..400"]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, 10), trials=100, jobs=1) as result:
-        search = Search.of(result, Question(result, None, (), None, None))
-        with result._measurements.session(None):
-            assert search.run(listed=1, is_explained=False).winner == 1
+        assert only_winner(result).winner == 1
 
 
 @pytest.mark.parametrize(("last_ms", "regret"), [(950, 1 / 9), (800, 1 / 4)])
@@ -95,18 +112,16 @@ def test_a_better_leader_is_measured_only_if_it_could_raise_the_winners_regret(
     times_ms = [500, 1000, 450, 1500, 2000, 990, 2000, last_ms]
     trials_ms = [*times_ms[:5], 700, *times_ms[6:]]
 
-    def measure(_judge, point, stage):
+    def measure(_judge, point, effort):
         time_ms = times_ms[point]
-        low_ms = time_ms if stage == Stage.PRECISE else 0
+        low_ms = time_ms if effort == Effort.PRECISE else 0
         return stored_evidence([time_ms, low_ms, time_ms] * 3 + [0, 0, 0])
 
     monkeypatch.setattr(PointJudge, "measure", measure)
     monkeypatch.setattr(PointJudge, "further_trials", lambda _, point, *__: [trials_ms[point], 0])
     vary = {"election_ms": ["150..300", "200..400", "250..500", "300..600"], "latency": [1, 2]}
     with raftfast.sweep("paper", vary=vary, stalls=(1, 10), trials=100, jobs=1) as result:
-        search = Search.of(result, Question(result, None, (), None, None))
-        with result._measurements.session(None):
-            found = search.run(listed=1, is_explained=False)
+        found = only_winner(result)
     assert found.winner == 0
     assert found.regret(0) == pytest.approx(regret)
     assert found.is_precise[3].tolist() == [False, last_ms == 800]
@@ -132,8 +147,8 @@ def test_the_first_sample_is_not_biased_against_a_long_memory():
     spec = raftfast.Spec.from_dict({**tables, "sweep": {"seed": list(range(12))}})
     judge = PointJudge(spec, Faults.given((1, {"lognormal": [100, 0.8]}), 1))
     means_ms = [
-        np.mean([judge.measure(point, stage).figures.failover_ms for point in range(12)])
-        for stage in (Stage.ROUGH, Stage.PRECISE)
+        np.mean([judge.measure(point, effort).figures.failover_ms for point in range(12)])
+        for effort in (Effort.ROUGH, Effort.PRECISE)
     ]
     assert means_ms[0] == pytest.approx(means_ms[1], rel=0.04)
 
@@ -180,38 +195,22 @@ def test_the_rows_of_a_group_name_the_flaw_of_its_strategy():
     assert has_flaw == [("fixed", False), *[("slots", True)] * 2, *[("uniform", False)] * 2]
 
 
-def test_merged_shards_without_their_code_say_how_to_get_the_answer_of_one_sweep(tmp_path):
-    (tmp_path / "mine.py").write_text(
-        "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n", "utf-8"
-    )
+def test_merged_shards_without_their_code_give_the_advice_of_the_whole_sweep(tmp_path):
+    (tmp_path / "mine.py").write_text("def timeout(low_ms, u):\n    return low_ms * (1 + u)\n")
 
     def text(command):
         return " ".join(run_command(*command.split(), cwd=tmp_path).stdout.split())
 
-    sweep = "sweep paper --strategy mine.py:Mine -L election.low=300,600 -n 20 -j1"
-    sweep += " --stalls 0.1/day --stall-ms 50..400"
-    assert "with its code" not in text(f"{sweep} -o whole.db")
+    sweep = "sweep etcd -p nodes=3 --strategy mine.py:timeout -n 200 -j1"
+    sweep += " -L election-timeout=1100,1200,1300,2000 --stalls 1/day --stall-ms 100..1500"
+    text(f"{sweep} -o whole.db")
     for shard in 1, 2:
         text(f"{sweep} --shard {shard}/2 -o {shard}.db")
     text("merge s.db 1.db 2.db")
-    ranking = text("top s.db --where needless_per_month<5 --worst")
-    assert "only by chance" in ranking and "precise estimate has decided" not in ranking
-    step = text("top s.db").partition("resume the sweep with its code: raftfast ")[2]
-    text(step)
-    assert text("top s.db") == text("top whole.db")
-
-
-@pytest.mark.parametrize(("conditions", "is_rough"), [(4, False), (5, True)])
-def test_the_change_from_the_current_setting_is_precise_or_called_rough(conditions, is_rough):
-    vary = {"election-timeout": range(1000, 4000, 200), "latency": range(1, 1 + conditions)}
-    stalls = 1, (100, 1500)
-    with raftfast.sweep("etcd", vary=vary, stalls=stalls, trials=200, jobs=1) as result:
-        found = result.recommend()
-        assert found.is_rough[found.current].any() == is_rough
-        text = " ".join(str(found).split())
-        by_rate = " ".join(str(result.recommend("needless_per_month")).split())
-    assert "% more than with your current" in text and ("That is roughly" in text) == is_rough
-    assert "That is a change from" in by_rate and "instead of" not in by_rate
+    whole, merged = (json.loads(text(f"top {name}.db --over= --json")) for name in ("whole", "s"))
+    assert merged[0].items() <= whole[0].items() and merged[0]["recommended"]
+    assert "~" not in text("top s.db").replace("~ ", "")
+    assert json.loads(text("status s.db --json"))["left"] == 0
 
 
 def test_the_only_configuration_of_a_group_must_keep_the_leases(tmp_path):
@@ -230,7 +229,7 @@ MANY_ROWS = {"election-timeout": range(1500, 4500, 250), "latency": [1, 40], "no
 @pytest.mark.parametrize(("trials", "has_rough_rows"), [(10_000, True), (10_001, False)])
 def test_many_trials_leave_no_rough_row_in_a_report(trials, has_rough_rows):
     with raftfast.sweep({"base": ETCD, "sweep": MANY_ROWS, "trials": trials}, jobs=1) as result:
-        assert ("rough" in str(result.recommend())) == has_rough_rows
+        assert ("small samples" in " ".join(str(result.recommend()).split())) == has_rough_rows
 
 
 def test_a_few_runners_up_of_a_group_are_precise():
@@ -309,19 +308,31 @@ def test_lost_leases_in_one_condition_outlast_the_correction_of_a_worse_one():
     tables = {"base": {**ETCD, "clients": {"lease": "kubernetes"}}, "trials": 10}
     tables["sweep"] = {"election-timeout": [2000, 4000], "latency": [1, 5]}
     with raftfast.sweep(tables, jobs=1) as result:
-        known = Search.of(result, Question(result, None, (), None, None)).known
-        stable = result._measurements.judge.measure(2, Stage.ROUGH)
-    known.current_leases.update({0: 0.0, 1: 0.0})
+        known = default_search(result).known
+        stable = result._measurements.judge.measure(2, Effort.ROUGH)
+    known.leases.current.update({0: 0.0, 1: 0.0})
 
-    def record(column, stage, per_month):
+    def record(column, effort, per_month):
         expectation = dataclasses.replace(stable.expectation, lost_leases_per_month=per_month)
-        known.record((1, column), stage, msgspec.structs.replace(stable, expectation=expectation))
+        known.record((1, column), effort, msgspec.structs.replace(stable, expectation=expectation))
 
-    record(0, Stage.PRECISE, 5.0)
-    record(1, Stage.ROUGH, 9.0)
-    assert known.lost_leases[1] == (9.0, 0.0, 1)
-    record(1, Stage.PRECISE, 0.0)
-    assert known.lost_leases[1] == (5.0, 0.0, 0)
+    record(0, Effort.PRECISE, 5.0)
+    record(1, Effort.ROUGH, 9.0)
+    assert known.leases.worst[1] == (9.0, 0.0, 1)
+    record(1, Effort.PRECISE, 0.0)
+    assert known.leases.worst[1] == (5.0, 0.0, 0)
+
+
+def test_a_settled_rate_does_not_decide_the_lost_leases():
+    tables = {"base": {**ETCD, "clients": {"lease": "kubernetes"}}, "trials": 10}
+    with raftfast.sweep({**tables, "sweep": {"election-timeout": [2000, 4000]}}, jobs=1) as result:
+        known = default_search(result).known
+        stable = result._measurements.judge.measure(1, Effort.ROUGH)
+    known.leases.current[0] = 1.0
+    expectation = dataclasses.replace(stable.expectation, lost_leases_per_month=1.5)
+    known.record((1, 0), Effort.ROUGH, msgspec.structs.replace(stable, expectation=expectation))
+    known.record((1, 0), Effort.SETTLED, msgspec.structs.replace(stable, expectation=None))
+    assert not known.has_verdict()[1]
 
 
 def test_an_outdated_sweep_with_stalls_is_not_simulated_again(monkeypatch, tmp_path):
@@ -371,7 +382,7 @@ def test_a_row_without_figures_is_not_called_rough():
     with raftfast.sweep("logcabin", vary=vary, trials=200, stalls=(0, 0), jobs=1) as result:
         text = str(result.recommend())
     assert "cannot keep a leader" in text
-    assert "rough" not in text
+    assert "small samples" not in " ".join(text.split())
 
 
 @pytest.mark.parametrize("where", ["needless_per_month>1", "needless_per_month=3"])

@@ -1,5 +1,6 @@
 """The stability checks of a sweep whose slow writes come near its timeouts."""
 
+import math
 import re
 
 import pytest
@@ -7,10 +8,9 @@ import pytest
 import raftfast
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.precision import VERDICT
 from raftfast.runs.long_run.stalls import assumed_stalls
 from raftfast.sweeps.analysis.verification import questions
-from raftfast.sweeps.point_judge import PointJudge, Stage
+from raftfast.sweeps.point_judge import PointJudge
 from tests.conftest import HAS_COMPILED
 from tests.support.invented_sweeps import STABLE, rated, script_checks
 
@@ -29,8 +29,8 @@ def _judged_by_trials(monkeypatch):
 def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypatch):
     real = PointJudge.measure
 
-    def measure(judge, point, stage, *arguments):
-        return STABLE if stage == Stage.STABLE else real(judge, point, stage, *arguments)
+    def measure(judge, point, effort, *arguments):
+        return STABLE if effort == Effort.GLANCE else real(judge, point, effort, *arguments)
 
     monkeypatch.setattr(PointJudge, "measure", measure)
     with raftfast.sweep(
@@ -47,8 +47,10 @@ def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypat
 def test_a_rough_sample_without_elections_does_not_clear_a_busy_disk(seed):
     cluster = raftfast.Scenario.of(None, election_ms="1000..2000", seed=seed, **CLUSTER)
     assert (
-        not ClusterJudge(cluster, 1, VERDICT, assumed_stalls(cluster))
-        .measure(Effort.SETTLED)
+        not ClusterJudge(
+            cluster, 1, Effort.SETTLED, stalls=assumed_stalls(cluster), screens_leaders=True
+        )
+        .measure()
         .meets(1)
     )
 
@@ -60,6 +62,7 @@ def test_a_rejected_row_has_its_worst_condition(failing, rates, monkeypatch):
         return rated(rates[cluster.network.latency_ms.parameters[0]] if effort == failing else 0)
 
     script_checks(monkeypatch, check)
+    monkeypatch.setattr(questions, "RARE_RATE", math.inf)  # No real measurement replaces a rate.
     vary = {"election_ms": ["500..1000", "600..1200"], "latency_ms": list(rates)}
     with raftfast.sweep(vary=vary, **CLUSTER) as result:
         flaws = result.recommend().unstable.values()
@@ -72,17 +75,18 @@ def test_a_row_has_a_brief_reason_if_the_whole_one_does_not_fit(monkeypatch):
         return rated(50.0 if cluster.timeouts.scale == 1 else 0.0)
 
     script_checks(monkeypatch, check)
+    monkeypatch.setattr(questions, "RARE_RATE", math.inf)  # No real measurement replaces a rate.
     vary = {"scale": [1, 2], "nodes": [3, 5, 9], "latency_ms": [1.25, 22.5]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
         text = " ".join(str(result.recommend()).split())
-    assert text.count(" x ") == text.count("unstable: 50 a month") == 1
+    assert text.count(" x ") == text.count("unstable: ~50 a month") == 1
 
 
 def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(monkeypatch):
     repeated = []
 
     def check(cluster, effort):
-        if effort == Effort.ROUGH:
+        if effort == Effort.COUNT:
             repeated.append(cluster.timeouts.scale)
         return rated(100 + 1000 * cluster.network.loss, effort)
 

@@ -143,12 +143,13 @@ def test_no_command_overlooks_rare_spikes(rough_rates):
     names = ["short", "long", "longer"]
     compared = raftfast.compare(short, long, longer, names=names, stalls=stalls, trials=10)
     assert [price.beaten_by for price in compared.prices] == [None, None, "long"]
-    assert compared.prices[0].expectation.needless_per_month > 100
+    plain_per_month = 14  # The followers soon keep timeouts that outlast the spikes.
+    assert 1 / 3 < compared.prices[0].expectation.needless_per_month / plain_per_month < 3
     text = " ".join(str(compared).split())
     assert "Needless elections with short come mostly from latency spikes, and" in text
 
     swept = recommend(short, {"election-timeout": [500, 2000]}, stalls=stalls)
-    assert swept.rows()[1]["needless_per_month"] > 100
+    assert swept.rows()[1]["needless_per_month"] > plain_per_month / 3
     for cluster in (short, long):
         advice = raftfast.tune(cluster, stalls_per_day=1, stall_ms=50)
         assert 800 < advice["election-timeout"] < 1400

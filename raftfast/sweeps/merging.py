@@ -8,15 +8,15 @@ from raftfast._util.arguments import naming_arguments
 from raftfast._util.progress import DetailedProgress
 from raftfast._util.type_aliases import FilePath, Progress
 from raftfast.errors import InputError
-from raftfast.sweeps.file_names import reject_export_name
-from raftfast.sweeps.results import SweepResult, finished_result
-from raftfast.sweeps.specs.spec import Spec
 from raftfast.version import RESULTS_VERSION
-from .code_records import NO_RECORD, common_records
-from .opening import continued_spec, locked, open_if_written, open_to_write
-from .outdated import common_results_version, start_again_if_outdated, warn_if_outdated
-from .shard_copy import copy_shard
-from .store import Store
+from .file_names import reject_export_name
+from .results import SweepResult, finished_result
+from .specs.spec import Spec
+from .storage.code_records import NO_RECORD, common_records
+from .storage.opening import continued_spec, locked, open_if_written, open_to_write
+from .storage.outdated import common_results_version, start_again_if_outdated, warn_if_outdated
+from .storage.shard_copy import copy_shard
+from .storage.store import Store
 
 
 @naming_arguments()

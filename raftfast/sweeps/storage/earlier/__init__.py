@@ -1,0 +1,1 @@
+"""Converts the formats of earlier releases when a results file is opened."""

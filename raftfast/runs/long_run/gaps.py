@@ -91,7 +91,7 @@ class GapRate(StallRate):
         # A void that does not shrink, as on a cut link, begins no gap.
         by_length = together - together[:, -1:] * _is_cut(together)
         # The longest possible gaps end where the voids do, so they take the links of shorter ones.
-        last_place = max(np.count_nonzero(by_length.sum(axis=0) > 0) - 1, 0)
+        last_place = max(int(np.count_nonzero(by_length.sum(axis=0) > 0)) - 1, 0)
         chances = np.cumsum(by_length[:, np.minimum(places, last_place)], axis=0)
         return np.asarray((chances[:-1] < rng.random(places.size) * chances[-1]).sum(axis=0))
 

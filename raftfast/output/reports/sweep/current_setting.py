@@ -7,7 +7,6 @@ import numpy as np
 from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.output.reports.rates import rate_text, rates_instead
 from raftfast.runs.long_run.limit import RARE_RATE
-from raftfast.statistics.metric import RATE
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS

@@ -181,16 +181,17 @@ def test_events_cost_time_without_a_leader_and_leases():
 
 @slow
 @pytest.mark.parametrize(
-    ("event", "reason"),
+    ("event", "nodes", "reason"),
     [
-        (COSTLY, "the blocked links between server 1 and server 2 would take too long"),
-        (LASTING, 'the single "isolate" event of server 2 is never undone'),
+        (COSTLY, 3, "the blocked links between server 1 and server 2 would take too long"),
+        # A check is incomplete if its trials end before an event, or lose their majority.
+        (LASTING | {"at_ms": 50}, 5, 'the single "isolate" event of server 2 is never undone'),
     ],
 )
 @pytest.mark.follows("read leader_changes")
-def test_a_rate_that_was_not_measured_is_never_stable(event, reason):
+def test_a_rate_that_was_not_measured_is_never_stable(event, nodes, reason):
     short_pauses = PAUSES | {"for_ms": 50}
-    save(short_pauses, event, **{"stop.on": "followed"})
+    save(short_pauses, event, nodes=nodes, **{"stop.on": "followed"})
     _, text = run("run cluster.toml -n 100")
     assert reason in text and "hardly any" not in text
     (advice,) = re.findall("`raftfast (run .*?)`", text)

@@ -152,7 +152,8 @@ def test_no_command_overlooks_rare_spikes(rough_rates):
     assert swept.rows()[1]["needless_per_month"] > plain_per_month / 3
     for cluster in (short, long):
         advice = raftfast.tune(cluster, stalls_per_day=1, stall_ms=50)
-        assert 800 < advice["election-timeout"] < 1400
+        # Plain runs of 300 months have 0.88 elections a month with 700 ms, and 0.24 with 800 ms.
+        assert 700 <= advice["election-timeout"] <= 900
         assert advice.reached
     assert (
         raftfast.tune(short, stalls_per_day=1, stall_ms=50, needless_per_month=1e4)[

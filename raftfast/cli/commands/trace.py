@@ -67,7 +67,8 @@ def command(
     scenario = source.load()
     subjects = as_subjects({"": scenario})
     warn_before_trials(subjects)
-    advise_once(assess(subjects).notes)
+    # The heading says which group is traced, so leave out the notes on many groups.
+    advise_once(assess(as_subjects({"": scenario.replace(groups=1)})).notes)
     if isinstance(trial, int):
         transcript = trace(scenario, trial, run_args.seed)
     else:

@@ -8,7 +8,7 @@ lazy from raftfast.runs.long_run.causes import find_causes
 lazy from raftfast.runs.long_run.cluster import RunningCluster
 lazy from raftfast.runs.long_run.stalls import scenario_stall_rates
 lazy from raftfast.scenarios.scenario import Scenario
-from .rates import rate_text
+from .rates import rate_text, stalls_text
 lazy from .causes import cause_sentence
 
 
@@ -26,6 +26,9 @@ def single_rate(scenario: Scenario, running: RunningCluster) -> AddedRate:
     cluster = running.faults.cluster(scenario)
     causes = find_causes(cluster, scenario_stall_rates(cluster), per_month)
     details = cause_sentence(causes, "", [cluster])
+    subject = "a running cluster" if scenario.led_groups == 1 else "each group"
+    if (pauses := running.faults.pauses) and pauses.per_day:
+        rate += f", with {stalls_text(pauses.per_day, pauses.lengths)}"
     if per_month > NEEDLESS_MAX:
-        return AddedRate(f"However, a running cluster has {rate}.", details)
-    return AddedRate(details=[f"A running cluster has {rate}.", *details])
+        return AddedRate(f"However, {subject} has {rate}.", details)
+    return AddedRate(details=[f"{subject.capitalize()} has {rate}.", *details])

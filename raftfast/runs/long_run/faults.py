@@ -154,6 +154,8 @@ class Faults(Struct, frozen=True):
     def cluster(self, scenario: Scenario) -> Scenario:
         """Return a month of a running cluster. A built-in scenario's faults do not last so long."""
         cluster = without_fault(scenario)
+        if scenario.led_groups < scenario.cluster.groups_per_leader:  # The trials time one group.
+            cluster = cluster.replace(groups=1)
         own = running_events(cluster, omits_stalls=self.pauses is not None)
         if self.pauses is None and not any(map(is_own_fault, cluster.scenario.event)):
             # "own" can then only mean the stalls of the built-in scenario.

@@ -29,6 +29,7 @@ from .event_run import EventRun, require_ending_events
 from .events import needs_event_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
 from .expectation import Expectation
+from .last_group import last_group_metrics
 from .limit import NEEDLESS_MAX
 from .network import Network
 from .player import HEARTBEATS_MAX, Player, episodes
@@ -51,6 +52,7 @@ class ClusterJudge:
     """Measures one cluster with one effort. Several measurements share their trials.
 
     All repeated events of the cluster count. The estimate plays `stalls` instead of their stalls.
+    With many groups, the failovers are those of the last group, and all else is for one group.
 
     Args:
         size: The number of crashes, instead of the effort's usual number.
@@ -76,6 +78,9 @@ class ClusterJudge:
         rejects_above: float = math.inf,
         jobs: int = 1,
     ) -> None:
+        self._groups = cluster.cluster.groups_per_leader
+        if cluster.cluster.groups > 1:
+            cluster = cluster.replace(groups=1)
         self.cluster = cluster
         self._crashes = crashes_per_month
         self._effort = effort
@@ -127,7 +132,7 @@ class ClusterJudge:
         is_whole_sample = times_failovers and size >= precisions.DEFAULT.size
         if effort in _SETTLING and leaderless <= LEADERLESS_MAX and not is_whole_sample:
             rate = self._settled(rate, size, limit)
-        expectation = rate.added_to(self._expectation(size)) if times_failovers else None
+        expectation = rate.added_to(self._last_group(size)) if times_failovers else None
         return Evidence(rate, leaderless, expectation)
 
     @property
@@ -245,6 +250,13 @@ class ClusterJudge:
             larger = _SIZE_WITH_EARLY_ELECTIONS if self._trials.has_early_elections else EXACT
             rate = self._estimate(max(size, min(larger, exact)))
         return rate if rate.high <= limit else self._estimate(exact)
+
+    def _last_group(self, size: int) -> Expectation:
+        expectation = self._expectation(size)
+        if self._groups == 1 or expectation._is_stuck:
+            return expectation
+        trials = self._failover_trials if self._self_ending else self._timed_trials
+        return replace(expectation, **last_group_metrics(self.cluster, self._groups, trials, size))
 
     def _expectation(self, size: int) -> Expectation:
         expectation = self._timed_trials.expectation(size)

@@ -25,6 +25,8 @@ def trace(
 ) -> Transcript:
     """Replay one trial of a run, event by event, as `raftfast trace` does.
 
+    If the trial has several groups, the first unsafe one is replayed, or else the slowest.
+
     Args:
         scenario: A scenario in any form that `run` accepts, or the result of `run`.
         trial: The number of the trial, from 0, or "worst" for the slowest trial. Unless a result is

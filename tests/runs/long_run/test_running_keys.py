@@ -128,6 +128,7 @@ WITHOUT_EFFECT = {
         "node.writes_block",
         "network.thin_streams",
     ],
+    "It combines the failovers of single groups, as test_groups.py shows.": ["cluster.groups"],
     "It concerns links that are cut.": ["network.connection_timeout_ms"],
     "Leases follow the elections.": [key for key in schema.KEYS if key.startswith("clients.")],
 }

@@ -1,7 +1,7 @@
 """Answers the open questions of a search, by simulating or by applying the rules."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -14,7 +14,7 @@ from raftfast.sweeps.measurements import Measurements
 from raftfast.sweeps.point_judge import PointJudge
 from .confirmation import conditions_to_confirm
 from .knowledge import Knowledge
-from .steps import Need, Topic
+from .steps import Need, Topic, cell_needs
 
 _SIMULATED = Topic.CLUSTER, Topic.TRIALS, Topic.LEADER_LASTS
 
@@ -26,7 +26,7 @@ def answer(
     problems: ConfigurationProblems,
 ) -> None:
     """Add the answers to what is `known`, in an order that does not depend on the workers."""
-    needs = list(dict.fromkeys(needs))
+    needs = list(dict.fromkeys(_in_all_groups(needs, known)))
     known.answers.update(need.kind for need in needs)
     for topic, row, *_ in needs:
         if topic == Topic.RULES:
@@ -51,6 +51,15 @@ def answer(
             if result:
                 known.reject(cell, Evidence.of_flaw(Reason.DEPOSED, result))
     known.hopes.refresh(list({need.row for need in simulated}))
+
+
+def _in_all_groups(needs: Sequence[Need], known: Knowledge) -> Iterator[Need]:
+    """All numbers of groups have the same needless elections, so they need the same sample."""
+    for need in needs:
+        yield need
+        if need.topic == Topic.CLUSTER and need.effort == Effort.PRECISE:
+            for column in known.setup.clusters.alike.get(need.column, ()):
+                yield from cell_needs(known, need.row, [column], Effort.PRECISE)
 
 
 def _task(known: Knowledge, need: Need) -> Task:

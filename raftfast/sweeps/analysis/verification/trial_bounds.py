@@ -52,6 +52,8 @@ class TrialBounds:
         is_unrelated = cells_where(_is_unrelated)
         self._has_memory = cells_where(has_memory)
         self.is_tight = ~is_unrelated & ~self._has_memory
+        # Further trials of many groups would take longer than the running cluster.
+        self._has_groups = cells_where(lambda scenario: scenario.led_groups > 1)
         self._sharpened: dict[Cell, Effort] = {}
         self.expected_ms, self._lowest_ms = _read(cells, "election_ms", metric)
         if self._has_memory.any():
@@ -75,7 +77,9 @@ class TrialBounds:
 
     def next_effort(self, cell: Cell) -> Effort | None:
         """Return the effort of the further trials that would raise a bound, if any would."""
-        if not self.is_tight[cell] or self._sharpened.get(cell) == Effort.PRECISE:
+        if not self.is_tight[cell] or self._has_groups[cell]:
+            return None
+        if self._sharpened.get(cell) == Effort.PRECISE:
             return None
         return Effort.PRECISE if cell in self._sharpened else Effort.ROUGH
 

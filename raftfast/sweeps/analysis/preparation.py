@@ -12,7 +12,7 @@ from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.stall_columns import allows_rough, lacks_code, missing_code
 from .decision.cells import Cells, State, is_from_stalls
-from .decision.current import current_row
+from .decision.current import kept_values
 from .decision.problems import ConfigurationProblems
 from .decision.safeguards import Safeguards
 from .readings import Grid, Question, read_grid, read_results
@@ -81,7 +81,7 @@ def _read_setup(
         forbids_rough=not allows_rough(spec),
         excused_above_ms=longest_ms,
         among=among,
-        current=current_row(spec, grid.points, question.choices, question.conditions),
+        kept=kept_values(spec, grid.points, question.choices, question.conditions),
         unchecked=Unchecked(missing_code=missing) if missing and recommends else None,
     )
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from raftfast._util.type_aliases import Ints
+from raftfast._util.type_aliases import Bools, Ints
 from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import STRATEGY
@@ -16,29 +16,35 @@ from .configurations import combination_numbers
 _BASES = ("preset", "file")
 
 
-def current_row(
+def kept_values(
     spec: Spec, points: Ints, choices: Sequence[str], conditions: Sequence[str]
-) -> int | None:
-    """Return the row of `points` that has the current value of every choice, or None."""
+) -> Ints:
+    """Return how many of its choices each row of `points` leaves at their current values."""
     examples = points.max(axis=1)  # The maximum avoids ABSENT.
+    none_kept = np.zeros(len(examples), dtype=np.int64)
     if len(examples) < 2 or any(key in (*choices, *conditions) for key in _BASES):
-        return None  # Each preset or file would have its own current setting.
+        return none_kept  # Each preset or file would have its own current setting.
     try:
         current = spec._scenario_with_only(int(examples[0]), conditions)
         if not any(_is_stated(current, key) for key in choices):
-            return None
-        rows = np.arange(len(examples))
-        for key in choices:
-            numbers = combination_numbers(spec, [key], examples[rows])
-            distinct, firsts = np.unique(numbers, return_index=True)
-            first_points = examples[rows[firsts]].tolist()
-            is_equal = [_has_value(spec, point, key, current.value(key)) for point in first_points]
-            rows = rows[np.isin(numbers, distinct[is_equal])]
-            if not rows.size:
-                return None
+            return none_kept
+        are_kept = [_is_kept(spec, examples, key, current.value(key)) for key in choices]
+        return np.asarray(np.sum(are_kept, axis=0))
     except InputError:  # The scenario is valid only with the swept values.
-        return None
-    return int(rows[0])
+        return none_kept
+
+
+def current_row(kept: Ints, choices: Sequence[str]) -> int | None:
+    """Return the row that has the current value of every choice, or None."""
+    is_current = kept == len(choices)
+    return int(is_current.argmax()) if choices and is_current.any() else None
+
+
+def _is_kept(spec: Spec, points: Ints, key: str, current: Any) -> Bools:
+    numbers = combination_numbers(spec, [key], points)
+    distinct, firsts = np.unique(numbers, return_index=True)
+    is_equal = [_has_value(spec, point, key, current) for point in points[firsts].tolist()]
+    return np.isin(numbers, distinct[is_equal])
 
 
 def _is_stated(scenario: Scenario, key: str) -> bool:

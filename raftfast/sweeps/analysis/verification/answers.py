@@ -90,7 +90,7 @@ def _preference(
     # The label must not depend on the order of the swept values.
     values = judge.spec.effective_values(int(known.setup.grid.points[row].max()))
     label = [repr(values[key]) for key in sorted(known.setup.question.choices)]
-    return Preference(problems.margin_ms(row), label)
+    return Preference(problems.margin_ms(row), label, int(known.setup.kept[row]))
 
 
 def _columns_to_settle(known: Knowledge, judge: PointJudge, row: int) -> list[int]:

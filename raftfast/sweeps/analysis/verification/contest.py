@@ -14,7 +14,7 @@ import numpy as np
 from raftfast._util.type_aliases import Bools, Floats
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.sweeps.analysis.decision.cells import is_time
-from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, safest_of
+from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, preferred_of
 from .knowledge import Knowledge
 from .steps import Need, Topic, next_step
 
@@ -53,7 +53,7 @@ def contest(known: Knowledge) -> Contest:
     preferences = known.rules.preferences
     if needs := [Need(Topic.MARGIN, row) for row in near if row not in preferences]:
         return Contest(needs)
-    winner = safest_of(near, regrets, preferences)
+    winner = preferred_of(near, regrets, preferences)
     needs = _rival_needs(known, may_win, winner, best) or regret_needs(known, winner)
     return Contest(needs, winner)
 

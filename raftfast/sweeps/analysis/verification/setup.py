@@ -7,6 +7,7 @@ from functools import cached_property
 from raftfast._util.type_aliases import Bools, Ints
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time
+from raftfast.sweeps.analysis.decision.current import current_row
 from raftfast.sweeps.analysis.readings import Grid, Question, Readings
 from raftfast.sweeps.analysis.recommendation import Unchecked
 from .clusters import Clusters
@@ -19,6 +20,7 @@ class Setup:
     """The question, the stored results, and the rules for measuring running clusters.
 
     Attributes:
+        kept: The number of choices that each row leaves at the values that the user has today.
         may_measure: Whether running clusters may be simulated.
         has_stalls: Whether the sweep has stalls, instead of assuming a short daily pause.
         needs_figures: Whether reports show stall metrics. Otherwise, only stability matters.
@@ -28,7 +30,6 @@ class Setup:
         bounds: The trials' bounds on the metric, if they have any.
         excused_above_ms: The faults that even this timeout cannot survive do not count.
         among: The points of the group that the search is limited to, if any.
-        current: The row of the setting that the user has today, if any.
         unchecked: The reason why stability cannot be checked, if there is one.
     """
 
@@ -37,6 +38,7 @@ class Setup:
     readings: Readings
     clusters: Clusters
     dominance: Dominance
+    kept: Ints
     may_measure: bool
     has_stalls: bool
     needs_figures: bool
@@ -46,8 +48,12 @@ class Setup:
     bounds: TrialBounds | None = None
     excused_above_ms: float = math.inf
     among: Ints | None = None
-    current: int | None = None
     unchecked: Unchecked | None = None
+
+    @cached_property
+    def current(self) -> int | None:
+        """The row of the setting that the user has today, if any."""
+        return current_row(self.kept, self.question.choices)
 
     @cached_property
     def is_usable(self) -> Bools:

@@ -14,7 +14,6 @@ from raftfast._util.arguments import spelled
 from raftfast._util.wording import joined
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.decision.cells import is_time
-from raftfast.sweeps.analysis.decision.regret import ADVISED_GAIN
 from raftfast.sweeps.analysis.next_sweep import (
     Gap,
     Rejected,
@@ -30,6 +29,7 @@ from raftfast.sweeps.analysis.refinement import NotRefinableError, Refinement, p
 from .point_cells import text as value_text
 
 _DIRECTIONS = {"smallest": "smaller", "largest": "larger"}
+_SAVING_MIN = 0.1  # A smaller gain is not worth the reserve that a refined value gives up.
 
 
 class NextValues:
@@ -83,9 +83,7 @@ class NextValues:
         if self.recommendation.is_default and not self.recommendation.is_refined:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
-                # `gain` is the largest fraction by which the winner is slower than the neighbour,
-                # or inf if that is unknown.
-                if any(gap.gain > ADVISED_GAIN for gap in refinement.gaps):
+                if any(gap.likely_saving >= _SAVING_MIN for gap in refinement.gaps):
                     return refinement
         return None
 

@@ -22,7 +22,7 @@ from raftfast.statistics.metric import Metric, full_metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
-from raftfast.sweeps.storage.point_table import NAME
+from raftfast.sweeps.storage.point_table import NAME, ROUGH
 from .bins import Bins, is_sampled
 from .decision.configurations import ENVIRONMENT
 from .ranking import RECOMMENDED, BestPoints, Group, PointRow, lower_bound_key, whole_range_key
@@ -96,11 +96,8 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         rows[point].update((name, cell) for name, cell in cells.items() if name in rows[point])
     for group, group_points in zip(groups, displayed, strict=True):
         group.rows = [rows[point] for point in group_points]
-        if query.frontier is not None and group.second_points:
-            sources = [group.second_points[point] for point in group_points]
-            seconds = result.rows_of(sources, [query.frontier])
-            for point, second in zip(group_points, seconds, strict=True):
-                rows[point][query.frontier] = second[query.frontier]
+        if query.frontier is not None:
+            _take_second_column(result, query.frontier, group, [rows[one] for one in group_points])
     has_regions = any(group.region for group in groups)
     return BestPoints(
         by=query.by,
@@ -122,6 +119,29 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
         has_configurations=query.question is not None or bool(query.conditions),
         is_named=bool(query.more),
     )
+
+
+def frontier_rows(
+    result: SweepColumns, ranking: BestPoints, group: Group, points: Sequence[int]
+) -> list[dict[str, Any]]:
+    """Return the rows of further points of a frontier's group, if both their columns are known."""
+    assert ranking.frontier is not None
+    rows = list(_named_rows(result, points, ranking.shown).values())
+    _take_second_column(result, ranking.frontier, group, rows)
+    return [row for row in rows if None not in (row[ranking.by], row[ranking.frontier])]
+
+
+def _take_second_column(
+    result: SweepColumns, column: str, group: Group, rows: Sequence[dict[str, Any]]
+) -> None:
+    """Give each configuration its worst value of the column, which another condition may have."""
+    if not group.second_points:
+        return
+    sources = [group.second_points[row["point"]] for row in rows]
+    for row, second in zip(rows, result.rows_of(sources, [column, ROUGH]), strict=True):
+        row[column] = second[column]
+        if ROUGH in row:
+            row[ROUGH] |= second[ROUGH]
 
 
 def led_by(result: SweepColumns, ranking: BestPoints, recommended: Collection[int]) -> BestPoints:

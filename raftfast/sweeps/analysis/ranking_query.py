@@ -23,6 +23,7 @@ class Query:
 
     Attributes:
         question: The question for each group's recommendation, or None to rank single points.
+        given: The arguments `by` and `largest`, without their defaults.
         conditions: The keys over which a frontier takes each configuration's worst values.
     """
 
@@ -42,6 +43,7 @@ class Query:
         """The arguments are those of `raftfast top`. `more` are further columns to display."""
         # DERIVED are the ranges of timeouts and their parts, which are columns even if not swept.
         self.per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
+        self.given = by, largest
         self.seeks_best_per_group = bool(self.per) and frontier is None and not worst
         self.question = None
         if self.seeks_best_per_group:

@@ -36,6 +36,7 @@ _QUANTITIES = {
 }
 ROUGH_MARK = "~"
 """This precedes a figure in a table if it comes from a small sample."""
+ROUGH_CELLS = f"Figures with {ROUGH_MARK} come from small samples, and can be over 25 % off."
 VISIBLE_REGRET = 0.005
 """A smaller regret would be printed as 0 %."""
 _CONDITIONS_COMPARED = 100

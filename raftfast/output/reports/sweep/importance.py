@@ -12,7 +12,16 @@ from typing import Any
 from raftfast._util.wording import between, counted, decimals, joined, number, signed
 from raftfast.comparisons.metrics import is_rate
 from raftfast.output.reports.descriptions import WIDTH
-from raftfast.output.reports.document import CodeText, Document, Item, Medium, Report, Strong, Table
+from raftfast.output.reports.document import (
+    CodeText,
+    Document,
+    Figure,
+    Item,
+    Medium,
+    Report,
+    Strong,
+    Table,
+)
 from raftfast.scenarios.keys.labels import ELECTION_TIMEOUT, key_label
 from raftfast.scenarios.keys.notation import as_typed
 from raftfast.scenarios.keys.short_keys import short_name
@@ -23,6 +32,8 @@ from raftfast.sweeps.analysis.effects.effect_grid import Effect, Interaction, Ra
 from raftfast.sweeps.analysis.importance import Importance
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.export import as_text
+lazy from raftfast.output.plots.effects import Bar, draw_effects
+lazy from raftfast.output.plots.sweep_caption import Caption
 
 _HAZARDS = ("network.", "node.", "scenario.writes_per_s")
 _UNSURE = "~"
@@ -37,11 +48,30 @@ _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 
 @dataclass
 class ImportanceReport(Report):
-    """The report of `raftfast top --importance`. `unfinished` is a note on unfinished points."""
+    """The report of `raftfast top --importance`.
+
+    Attributes:
+        unfinished: A note on the points that are not finished.
+        facts: What was simulated, for the footnote of the plot.
+    """
 
     ranking: Importance
     unfinished: Sequence[Item] = ()
     notes: Sequence[str] = ()
+    facts: str = ""
+    plot_notes: Sequence[str] = ()
+
+    def figure(self) -> Figure:
+        ranking = self.ranking
+        caption = Caption(largest_effect(ranking), self.facts, notes=self.plot_notes)
+        if sentence := _stability_sentence(ranking):
+            caption = caption.with_note(sentence)
+        unit = "ms" if Metric.of(ranking.by).is_time else ""
+        if _is_relative(ranking) or is_rate(ranking.by):
+            unit = "%" if _is_relative(ranking) else "percentage points"
+        label = f"change of {ranking.by} from the best value to the worst"
+        bars = [_bar(ranking, effect) for effect in _measured(ranking)]
+        return draw_effects(bars, f"{label} ({unit})" if unit else label, caption)
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
         last = self.unfinished if medium.is_terminal else self.repeat(medium)
@@ -53,6 +83,28 @@ class ImportanceReport(Report):
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         header = (*_FIELDS, *_RELATIVE_FIELDS, "negligible")
         return header, [_csv_row(effect) for effect in self.ranking.effects]
+
+
+def _bar(ranking: Importance, effect: Effect) -> Bar:
+    """Return an effect in the unit of the table."""
+    factor = 100 if is_rate(ranking.by) else 1
+    numbers = [None if x is None else factor * x for x in (effect.difference, *effect.ci95)]
+    if effect.relative:
+        ratios = effect.relative.ratio, *effect.relative.ci95
+        numbers = [None if ratio is None else 100 * (ratio - 1) for ratio in ratios]
+    value, low, high = numbers
+    label = "+".join(map(key_label, effect.best))
+    best, worst = _best_and_worst(effect)
+    text = f"{label}: best {best}, worst {worst}" if worst else label
+    return Bar(label, value or 0.0, low, high, text)
+
+
+def _stability_sentence(ranking: Importance) -> str:
+    keys = [_names(effect.best) for effect in ranking.effects if effect.decides_stability]
+    if not keys:
+        return ""
+    verb = "changes" if len(keys) == 1 else "change"
+    return f"{joined(keys)} hardly {verb} {ranking.by}, but can decide whether the leader lasts."
 
 
 def _csv_row(effect: Effect) -> list[Any]:
@@ -140,6 +192,8 @@ def _notes(ranking: Importance, suggested: Collection[str]) -> list[str]:
     ]
     if top and negligible:
         notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")
+    if sentence := _stability_sentence(ranking):
+        notes.append(sentence)
     if local := [_names(effect.best) for effect in measured if effect.matters_locally]:
         notes.append(
             f"The effect of {joined(local)} depends on the other keys: it is small on average, but "

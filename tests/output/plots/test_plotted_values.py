@@ -182,11 +182,11 @@ def test_the_plot_of_a_query_draws_the_values_that_decided(tmp_path):
     assert any(best["failover_p99_ms"] in list(line.get_ydata()) for line in axes.lines)
 
 
-@pytest.mark.parametrize(("rough", "marked"), [({0}, ["≈10"]), ({2, 4}, ["≈30", "≈40"])])
+@pytest.mark.parametrize(("rough", "marked"), [({0}, ["~10"]), ({2, 4}, ["~30", "~40"])])
 def test_a_cell_of_a_sampled_map_is_rough_if_one_of_its_points_is(rough, marked):
     axis = Axis(("a", "b"), ([1, 1, 2, 2, 2], [1, 2, 1, 2, 2]), None)
     value = np.array([10.0, 20, 30, 40, 40])
     column = PlottedColumn(value, value, value, np.arange(5), (), "x", False, None, rough=rough)
     figure = draw_sampled([axis], column, Caption("", ""), Layout(x="a", y="b"))
     texts = [text.get_text() for text in figure.axes[0].texts]
-    assert sorted(text for text in texts if "≈" in text) == marked
+    assert sorted(text for text in texts if "~" in text) == marked

@@ -258,9 +258,9 @@ def test_a_merge_prefers_precise_values(precise, tmp_path):
 def test_plots_say_which_points_are_rough():
     with raftfast.sweep(TABLES, **OPTIONS) as result:
         rough = int(result["rough"].sum())
-        caption = f"rough at {rough} of the sweep's 25 points"
+        caption = f"{'Most' if rough > 25 / 2 else 'Some'} points are rough estimates."
         for keywords, expected in [
-            ({}, "\N{ALMOST EQUAL TO}: the stall metrics are rough"),
+            ({}, "rough: from a small sample"),
             ({"metric": "failover_ms", "x": "scale", "y": "latency"}, caption),
             ({"metric": "failover_ms", "per": "scale,latency"}, caption),
             ({"metric": "p99", "frontier": "needless_per_month"}, caption),
@@ -270,7 +270,7 @@ def test_plots_say_which_points_are_rough():
             pyplot.close(figure)
             assert expected in " ".join(" ".join(texts).split())
             if "x" in keywords:
-                assert sum("\N{ALMOST EQUAL TO}" in text for text in texts) == rough
+                assert sum("~" in text for text in texts) == rough
 
 
 def test_a_sweep_without_a_choice_stays_rough():

@@ -9,6 +9,7 @@ import numpy as np
 
 from raftfast._util.type_aliases import Bools
 from raftfast._util.wording import joined, number, plural, time_text
+from raftfast.output.reports.descriptions import ROUGH_MARK
 from raftfast.output.reports.metrics import listed, rate_name
 from raftfast.scenarios.keys.range_parts import PART_KEYS, timeout_range
 from raftfast.scenarios.keys.short_keys import short_name
@@ -34,8 +35,6 @@ _QUANTITIES = {
     "rate.availability": "availability",
     NEEDLESS: "number of needless elections a month",
 }
-ROUGH_MARK = "~"
-"""This precedes a figure in a table if it comes from a small sample."""
 ROUGH_CELLS = f"Figures with {ROUGH_MARK} come from small samples, and can be over 25 % off."
 VISIBLE_REGRET = 0.005
 """A smaller regret would be printed as 0 %."""

@@ -3,13 +3,14 @@
 from collections.abc import Sequence
 
 from raftfast._util.wording import joined
+from raftfast.output.reports.descriptions import ROUGH_MARK
 from raftfast.output.reports.document import CodeText, Item, Table
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls
 from raftfast.sweeps.analysis.decision.configurations import is_condition
 from raftfast.sweeps.analysis.landmarks import Landmarks
 from raftfast.sweeps.analysis.ranking import BestPoints, PointRow
 from raftfast.sweeps.storage.point_table import ROUGH
-from .configuration_names import ROUGH_CELLS, ROUGH_MARK
+from .configuration_names import ROUGH_CELLS
 from .point_cells import column_cells, heading
 from .point_tables import common_values, heading_and_notes, with_bounds
 

@@ -11,6 +11,8 @@ import raftfast
 from raftfast import InputError, Scenario
 from raftfast.statistics.columns import CHUNK_MAX
 from tests.support.command import raftfast as command
+from tests.support.examples import seeds
+from tests.support.scenarios import Draft
 
 compiled = pytest.mark.skipif(raftfast.backend != "compiled", reason="it has many elections")
 slow = pytest.mark.slow
@@ -47,6 +49,18 @@ def test_a_trial_is_the_slowest_of_its_elections(keys, column):
     slowest = 6 * np.arange(20) + times_ms.argmax(axis=1)
     for name, values in many.samples.items():
         np.testing.assert_array_equal(values, elections.samples[name][slowest], name)
+
+
+@compiled
+@slow
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.parametrize("seed", seeds(40))
+def test_a_trial_is_the_slowest_election_in_random_scenarios(seed):
+    crash = {"scenario.kind": "leader-crash", "stop.on": "leader"}
+    single = Draft(f"groups {seed}", "election", crash).scenario.replace(event=[])
+    many = raftfast.run(single, 4, groups=3 * len(single.cluster.possible_leaders))
+    times_ms = raftfast.run(single, 12).samples["election_ms"].reshape(4, 3)
+    np.testing.assert_array_equal(many.samples["election_ms"], times_ms.max(axis=1))
 
 
 @compiled

@@ -26,7 +26,8 @@ from raftfast.scenarios.strategies import named_strategies
 EVENTS = "scenario.event"
 SHAPES = ("any_faults", "leader_faults", "bad_links", "election", "built_in", "recovery")
 """The methods of `Draft` that add the faults and the stop rule."""
-WITHOUT_EFFECT = {"name", "trials"}
+WITHOUT_EFFECT = {"name", "trials", "cluster.groups"}
+"""These keys change no single election. tests/runs/test_groups.py adds groups to such scenarios."""
 _SET_ELSEWHERE = {"seed", "cluster.nodes", "scenario.kind", EVENTS}
 _SET_ELSEWHERE |= {"stop.on", "stop.duration_ms", "stop.limit_ms"}
 FREE_KEYS = [key for key in schema.KEYS if key not in WITHOUT_EFFECT | _SET_ELSEWHERE]

@@ -8,7 +8,7 @@ from bench.timing import Version, add_run
 from bench.workloads import Workload
 from raftfast._util.wording import counted
 from raftfast.benchmarks.output.table import BenchmarkRow
-from raftfast.benchmarks.run_times import RUNS, TOLERANCE, UNDECIDED, RunChange, judge_change
+from raftfast.benchmarks.run_times import RUNS_WANTED, TOLERANCE, UNDECIDED, RunChange, judge_change
 from raftfast.readers.run_summary import RunSummary
 
 RUNS_MAX = 12
@@ -34,9 +34,10 @@ class Gate:
         longer = {name: x._replace(rounds=3 * x.rounds - 2) for name, x in workloads.items()}
         chosen = workloads
         for run in range(1, RUNS_MAX + 1):
-            print(f"run {run}: {counted(len(chosen), 'workload' if run <= RUNS else 'suspect')}")
+            noun = "workload" if run <= RUNS_WANTED else "suspect"
+            print(f"run {run}: {counted(len(chosen), noun)}")
             add_run(chosen, [self.new, self.old])
-            if run >= RUNS:
+            if run >= RUNS_WANTED:
                 chosen = {name: longer[name] for name in chosen if self._is_suspect(name)}
             if not chosen:
                 return
@@ -54,7 +55,7 @@ class Gate:
         if (change := self._change(name, TOLERANCE)) is None:
             verdict = "new" if new_ms else "failed"
             return BenchmarkRow(name, None, min(new_ms, default=None), verdict)
-        verdict = change.verdict if len(new_ms) >= RUNS else UNDECIDED
+        verdict = change.verdict if len(new_ms) >= RUNS_WANTED else UNDECIDED
         old, new = change.slowdown.old, change.slowdown.new
         return BenchmarkRow(name, old.best, new.best, verdict, str(len(new_ms)))
 

@@ -10,7 +10,7 @@ import tomllib
 from collections.abc import Collection
 
 from raftfast import Scenario
-from raftfast.runs.long_run.precision import ROUGH
+from raftfast.runs.long_run.precision import ROUGH_SIZE
 from raftfast.runs.long_run.stalls import scenario_stall_rates, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios.strategies import strategy_catalog
@@ -32,7 +32,7 @@ CRASHES = 1500
 def trade_off(scenario: Scenario) -> tuple[float, float]:
     stalling = with_stalls(scenario, STALLS)
     # A detector needs every heartbeat, so a full sample would take many minutes.
-    size = CRASHES if scenario.timeouts.detector == "none" else ROUGH
+    size = CRASHES if scenario.timeouts.detector == "none" else ROUGH_SIZE
     estimate = LongTrials(stalling, scenario_stall_rates(stalling)).expectation(size)
     return estimate.failover_ms, estimate.needless_per_month
 

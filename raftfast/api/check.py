@@ -33,7 +33,7 @@ from raftfast.comparisons.failovers import Failovers
 from raftfast.comparisons.measurements.election_files import joined_elections, read_files
 from raftfast.comparisons.measurements.files import is_times_file
 from raftfast.errors import InputError, Notice
-from raftfast.readers.times.file_names import Files, name_after_files
+from raftfast.readers.times.file_names import TimesByFile, name_after_files
 from raftfast.scenarios.loading.layers import read_toml
 lazy from raftfast.benchmarks.check.gate import BenchmarkGate
 
@@ -343,7 +343,7 @@ def _drop_incomparable_scenarios(
     return replace(checklist, entries=())
 
 
-def _poolable(files: Files) -> Files:
+def _poolable(files: TimesByFile) -> TimesByFile:
     """Let files with one benchmark each be pooled, to match a baseline without benchmark names."""
     if len(files) < 2 or any(len(series) > 1 for series in files.values()):
         return files

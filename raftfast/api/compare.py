@@ -40,10 +40,10 @@ from raftfast.comparisons.conditions import (
     split_by_condition,
 )
 from raftfast.comparisons.failovers import Failovers
-from raftfast.comparisons.inputs import ONE_SWEEP, Inputs, Kind, to_scenario
+from raftfast.comparisons.inputs import ONE_SWEEP, ComparisonKind, Inputs, to_scenario
 from raftfast.comparisons.measurements.best_fit import Fitter
 from raftfast.comparisons.measurements.files import compare_files, is_times_file, with_folders
-from raftfast.comparisons.metric_rows import BAND, find
+from raftfast.comparisons.metric_rows import DEFAULT_BAND, find
 from raftfast.comparisons.result import (
     DECIDED,
     Compared,
@@ -93,7 +93,7 @@ class _Criteria(NamedTuple):
 
     @property
     def band(self) -> float:
-        return BAND if self.requested_band is None else self.requested_band
+        return DEFAULT_BAND if self.requested_band is None else self.requested_band
 
 
 class _Sampling(NamedTuple):
@@ -227,7 +227,7 @@ def compare(
         >>> compare("etcd-3.4", "etcd-3.5", metrics=["election_ms.p99"]).rows()[0]["verdict"]
         'lower'
     """
-    check_options(BAND if band is None else band, correction, until)
+    check_options(DEFAULT_BAND if band is None else band, correction, until)
     # A Python caller may have meant per cent, which is the unit of the command's --band.
     if band is not None and band >= 1 and not is_command():
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 3)
@@ -268,7 +268,7 @@ def compare(
         reject_unused("needs files of measured times", **file_options)
     progress = progress or _ignore_progress
     match inputs.kind:
-        case Kind.FIT:
+        case ComparisonKind.FIT:
             scenarios = inputs.scenarios(trials, seed)
             problem = "cannot be combined with measured times and a scenario"
             reject_unused(problem, reference=reference, until=until, stalls=stalls)
@@ -276,14 +276,14 @@ def compare(
             custom_correction = None if correction == "holm" else correction
             warn_unused(problem, max_trials=max_trials, correction=custom_correction)
             if is_command():  # The report of a fit has no verdicts.
-                custom_band = None if band == BAND else band
+                custom_band = None if band == DEFAULT_BAND else band
                 reject_unused(problem, metrics=criteria.metrics, band=custom_band)
             inputs.read(column, unit, per, failed_if)
             fitter = Fitter(scenarios, delay_ms or 0.0, jobs, progress)
             times_by_name = inputs.single_times()
             return fitter.compare(times_by_name, criteria.band, criteria.metrics)
 
-        case Kind.TIMES:
+        case ComparisonKind.TIMES:
             reject_arguments(_NEEDS_FIT, delay_ms=delay_ms)
             reject_arguments("needs a preset in addition to the measured times", scenario=scenario)
             problem = "cannot be combined with files of measured times"
@@ -292,7 +292,7 @@ def compare(
             inputs.read(column, unit, per, failed_if)
             return _compare_times(inputs, criteria)
 
-        case Kind.SCENARIOS:
+        case ComparisonKind.SCENARIOS:
             reject_arguments(_NEEDS_FIT, delay_ms=delay_ms)
             if until is None:
                 warn_unused("needs --until decided", max_trials=max_trials)

@@ -15,7 +15,7 @@ from raftfast.comparisons.measurements.election_rows import (
     measured_side,
 )
 from raftfast.comparisons.measurements.files import Files, compare_matched
-from raftfast.comparisons.metric_rows import BAND, Comparison
+from raftfast.comparisons.metric_rows import DEFAULT_BAND, Comparison
 from raftfast.comparisons.result import Compared, PairwiseResult
 from raftfast.comparisons.verdicts import percent
 from raftfast.errors import InputError
@@ -68,7 +68,7 @@ def compare_benchmark_files(
             parts = [compare_runs(sides, first, band, metrics) for sides in benchmarks]
         else:
             by_tools = all(side.method.tool for sides in benchmarks for side in sides.values())
-            default_band = TOLERANCE if by_tools else BAND
+            default_band = TOLERANCE if by_tools else DEFAULT_BAND
             effective_band = default_band if band is None else band
             parts = compare_series(
                 benchmarks, first, effective_band, metrics, correction, _failure_words

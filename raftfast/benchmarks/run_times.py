@@ -12,7 +12,7 @@ from statistics import median
 from typing import NamedTuple
 
 from raftfast.readers.run_summary import RunSummary
-from raftfast.statistics.breaches import Limit
+from raftfast.statistics.breaches import RelativeLimit
 
 TOLERANCE = 0.15
 SINGLE_VALUE_TOLERANCE = 0.5
@@ -20,7 +20,7 @@ SINGLE_VALUE_TOLERANCE = 0.5
 and finds nearly all doublings."""
 SINGLE_ROUND_TOLERANCE = 2.0
 """The tolerance for a single round. Recorded failovers tripled in 1 of 300 comparisons."""
-RUNS = 3
+RUNS_WANTED = 3
 """The number of runs that each side should have."""
 
 SLOWER = "slower"
@@ -52,15 +52,15 @@ class RunTimes(NamedTuple):
         """Pick the representative runs, at the other side's quantiles if it has fewer runs."""
         size = len(times_ms)
         if other_size:
-            size = min(size, max(RUNS, other_size))
+            size = min(size, max(RUNS_WANTED, other_size))
         scale = (len(times_ms) + 1) / (size + 1)
         outliers = size // _RUNS_PER_OUTLIER
         ascending = sorted(times_ms)
         best = ascending[round(scale * (outliers + 1)) - 1]
-        third = ascending[round(scale * (outliers + min(RUNS, size))) - 1]
+        third = ascending[round(scale * (outliers + min(RUNS_WANTED, size))) - 1]
         return cls(best, third, median(ascending))
 
-    def moved(self, limit: Limit) -> RunTimes:
+    def moved(self, limit: RelativeLimit) -> RunTimes:
         return RunTimes(*(limit.factor * time_ms + limit.offset for time_ms in self))
 
     def exceeds(self, other: RunTimes) -> bool:
@@ -93,7 +93,7 @@ class Judgement(NamedTuple):
     depends_on_timer: bool
 
 
-def judge(old: Runs, new: Runs, statistic: str, limit: Limit) -> Judgement:
+def judge(old: Runs, new: Runs, statistic: str, limit: RelativeLimit) -> Judgement:
     """Apply a threshold to a statistic of each run. `old` is empty for an absolute threshold."""
     old_ms, new_ms = values_ms(old, statistic), values_ms(new, statistic)
     after = RunTimes.of(new_ms, len(old))
@@ -172,7 +172,7 @@ class RunChange(NamedTuple):
 
 
 def judge_change(old: Runs, new: Runs, statistic: str, tolerance: float = TOLERANCE) -> RunChange:
-    limit = Limit(0.0, 1 + tolerance)
+    limit = RelativeLimit(0.0, 1 + tolerance)
     slowdown = judge(old, new, statistic, limit)
     speedup = judge(new, old, statistic, limit)
     if slowdown.is_breached:

@@ -16,7 +16,7 @@ from raftfast.statistics.metric import Metric, full_metric
 from . import run_times
 from .outliers import outlier_notes
 from .run_times import (
-    RUNS,
+    RUNS_WANTED,
     SAME,
     SINGLE_ROUND_TOLERANCE,
     SINGLE_VALUE_TOLERANCE,
@@ -33,8 +33,8 @@ FAILED = "failed"
 """The verdict on a benchmark that has no time."""
 
 MORE_RUNS = (
-    f"Run both versions in turn, at least {RUNS} times each, and give a folder of files for each "
-    "version."
+    f"Run both versions in turn, at least {RUNS_WANTED} times each, and give a folder of files "
+    "for each version."
 )
 
 _ELECTION_MIN_MS = 20.0
@@ -168,7 +168,7 @@ def has_few_runs(sides: Sequence[Elections], metric: str = MEAN) -> bool:
     sizes = []
     for side in sides:
         sizes.append(sum(run.value_ms(statistic) < math.inf for run in side.runs))
-    return len(sides) > 1 and any(0 < size < RUNS for size in sizes)
+    return len(sides) > 1 and any(0 < size < RUNS_WANTED for size in sizes)
 
 
 def run_metrics(sides: Iterable[Elections]) -> list[str]:

@@ -6,7 +6,7 @@ from itertools import chain
 
 from raftfast.comparisons.elections import CENSORED, Elections, applies_to, further_column
 from .baselines.baseline import Baseline, main_name
-from .baselines.matching import Pairing, pair_series
+from .baselines.matching import MatchedSeries, pair_series
 from .check_run import CheckRun
 from .evaluation.elections import MeasuredEvaluation
 from .evaluation.outcomes import CheckedElections, FailedPart
@@ -29,11 +29,11 @@ class TimesGate:
 
     def pair(
         self, elections: Mapping[str, Elections], baseline: Baseline, allow_changed: bool
-    ) -> Pairing:
+    ) -> MatchedSeries:
         return pair_series(elections, baseline, allow_changed)
 
     def parts(
-        self, pairing: Pairing, configured: ByMetric, *, has_baseline: bool
+        self, pairing: MatchedSeries, configured: ByMetric, *, has_baseline: bool
     ) -> list[CheckedElections]:
         """Evaluate each series. `configured` has the user's thresholds, without defaults."""
         # Apart from stalls, the main series is a file's only one, or the only one named after
@@ -63,7 +63,7 @@ class TimesGate:
         evaluation = MeasuredEvaluation(part.name, thresholds, part.off, part.sides)
         return replace(part, results=list(evaluation.results()))
 
-    def missing(self, pairing: Pairing, measured: Sequence[CheckedElections]) -> list[str]:
+    def missing(self, pairing: MatchedSeries, measured: Sequence[CheckedElections]) -> list[str]:
         """Return the baseline's series that the measured files lack."""
         return [name or MEASURED for name in pairing.removed]
 

@@ -12,12 +12,12 @@ from .invocation import TYPED
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 SCENARIO = "Scenario"
-STALLS = "Stalls and crashes"
-FILES = "Measured files"
-STATISTICS = "Statistics"
+STALLS_SECTION = "Stalls and crashes"
+FILES_SECTION = "Measured files"
+STATISTICS_SECTION = "Statistics"
 TRIALS = "Trials"
 OUTPUT_SECTION = "Output"
-_SHARED = (SCENARIO, STALLS, FILES, STATISTICS, TRIALS, OUTPUT_SECTION)
+_SHARED = (SCENARIO, STALLS_SECTION, FILES_SECTION, STATISTICS_SECTION, TRIALS, OUTPUT_SECTION)
 """The shared sections, in order. They follow the sections that are specific to a command."""
 _EXAMPLES_MAX = 3
 _NAMES_WIDTH = 22

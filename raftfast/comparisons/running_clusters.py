@@ -10,11 +10,11 @@ from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
 from raftfast.runs.long_run.events import event_names, is_stall, survivable, unsurvivable_events
-from raftfast.runs.long_run.evidence import Reason
+from raftfast.runs.long_run.evidence import FlawReason
 from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.limit import NEEDLESS_MAX, Excused
 from raftfast.runs.long_run.own_faults import has_own_faults
-from raftfast.runs.long_run.precision import EXACT, ROUGH
+from raftfast.runs.long_run.precision import EXACT, ROUGH_SIZE
 from raftfast.scenarios.scenario import Scenario
 from .prices import measure_clusters, to_prices
 from .result import Compared, ComparisonInterrupted
@@ -35,7 +35,7 @@ def sample_size(faults: Faults, trials: int) -> int:
     size_factor = min(max(crash_per_trial, trials / _USUAL_TRIALS), _SIZE_FACTOR_MAX)
     if faults.pauses is None:
         size_factor = max(size_factor, 1.0)  # Rare stalls need a whole sample.
-    return max(round(size_factor * precisions.DEFAULT.size), ROUGH)
+    return max(round(size_factor * precisions.DEFAULT.size), ROUGH_SIZE)
 
 
 def with_running_clusters(
@@ -119,7 +119,7 @@ def with_prices(
         without_stalls = [name for name in scenarios if name not in stalling]
         unbeatable = stalling  # A side without stalls would beat them unfairly.
     unmeasurable = (
-        name for name in clusters if clusters[name].evidence.reason == Reason.UNMEASURABLE
+        name for name in clusters if clusters[name].evidence.reason == FlawReason.UNMEASURABLE
     )
     return replace(
         compared,

@@ -15,12 +15,12 @@ Figure = tuple[float, float, float]
 """A value, and the ends of its 95 % interval."""
 
 MEAN, TAIL, P99 = FAILOVERS
-RATE = "needless_per_month"
+NEEDLESS_RATE = "needless_per_month"
 _WORDED_LIKE = {
     MEAN: "election_ms.mean",
     TAIL: "election_ms.mean",
     P99: "election_ms.mean",
-    RATE: "leader_changes.mean",
+    NEEDLESS_RATE: "leader_changes.mean",
 }
 """The figures of a running cluster, each with a metric of the trials that has the same words."""
 
@@ -30,7 +30,7 @@ def is_lower(first: Expectation, other: Expectation, figure: str, band: float, s
 
     Its level is corrected for all figures of all pairs of the `sides` (Bonferroni).
     """
-    if figure == RATE and other.needless_per_month < RARE_RATE:
+    if figure == NEEDLESS_RATE and other.needless_per_month < RARE_RATE:
         return False
     tests = len(_WORDED_LIKE) * max(math.comb(sides, 2), 1)
     widening = critical_z(ALPHA / tests) / Z

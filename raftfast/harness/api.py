@@ -17,7 +17,7 @@ from raftfast._util.type_aliases import FilePath, Progress
 from raftfast.checks.thresholds import parse_threshold_table, read_measured, reject_minimum
 from raftfast.comparisons.failovers import Failovers
 from raftfast.comparisons.measurements.election_rows import compare_series, has_overall_verdicts
-from raftfast.comparisons.metric_rows import BAND
+from raftfast.comparisons.metric_rows import DEFAULT_BAND
 from raftfast.comparisons.result import check_options
 from raftfast.errors import InputError, Interrupted, RunError
 from .arguments import (
@@ -30,7 +30,7 @@ from .arguments import (
 )
 from .cluster import SafetyError
 from .session import Session, WorseVariantError, unmeasured_variants
-from .suite import CLUSTERS, SuiteRun
+from .suite import SUITE_CLUSTERS, SuiteRun
 from .times_file import writing
 from .verdicts import EXIT_BREACHED, GateRules, SuiteResult
 
@@ -66,7 +66,7 @@ def measure(
     vary: Mapping[str, Sequence[object]] | None = None,
     until: Literal["decided"] | None = None,
     max_trials: int | None = None,
-    band: float = BAND,
+    band: float = DEFAULT_BAND,
     suite: bool = False,
     check: bool = False,
     thresholds: Mapping[str, Any] | str | Sequence[str] | None = None,
@@ -152,7 +152,7 @@ def measure(
         systems_by_name = load_variants(systems, variables or {}, vary or {})
     rules = _gate_rules(len(systems_by_name), suite, check, thresholds, strict)
     if suite:
-        other_band = None if band == BAND else band
+        other_band = None if band == DEFAULT_BAND else band
         options = {
             "--fault": fault,
             "--who": who,
@@ -174,7 +174,7 @@ def measure(
     method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms, write_ms=write_ms)
     if clusters is None:
         clusters_max = PROCESSES_MAX // (servers * len(systems_by_name))
-        clusters = max(1, min(CLUSTERS, clusters_max)) if suite else 1
+        clusters = max(1, min(SUITE_CLUSTERS, clusters_max)) if suite else 1
     clusters = min(check_integer(clusters, "--clusters", 1), sizes[-1])
     if (count := servers * clusters * len(systems_by_name)) > PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {PROCESSES_MAX}"

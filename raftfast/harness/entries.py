@@ -43,7 +43,7 @@ class HistoryEntry(NamedTuple):
 
 
 @dataclass(eq=False)
-class Claim:
+class ElectionClaim:
     """A server's report that it has won an election.
 
     Attributes:
@@ -74,15 +74,15 @@ class Episode:
     """The claims between two harness actions. `old` was the leader when the first one happened."""
 
     act: HistoryEntry
-    old: Claim | None = None
-    claims: list[Claim] = field(default_factory=list)
+    old: ElectionClaim | None = None
+    claims: list[ElectionClaim] = field(default_factory=list)
     followings: list[HistoryEntry] = field(default_factory=list)
     repaired_s: float = math.inf
     written_s: float = math.inf
     started: set[int] = field(default_factory=set)
     restarts: int = 0
     reclaims: int = 0
-    rivals: tuple[Claim, ...] = ()
+    rivals: tuple[ElectionClaim, ...] = ()
     writes_lagged: bool = False
 
     def add(self, entry: HistoryEntry) -> None:

@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from .entries import Claim
+from .entries import ElectionClaim
 
 _VACANCY_FAILOVERS = 3
 """After a leader steps down, it is replaced within this multiple of the longest failover."""
@@ -41,7 +41,7 @@ class Habits:
         """The time within which the followers replace a leader that stepped down, or inf."""
         return _VACANCY_FAILOVERS * self.longest_failover_s or math.inf
 
-    def note_calm(self, leader: Claim, at_s: float) -> None:
+    def note_calm(self, leader: ElectionClaim, at_s: float) -> None:
         self.follows_counts.append(len(leader.follows_s))
         self.longest_calm_s = max(self.longest_calm_s, at_s - leader.at_s)
 
@@ -55,7 +55,7 @@ class Habits:
         elif self.repeats is Repeats.NOTHING:
             self.repeats = Repeats.LEADS
 
-    def stepped_down_s(self, claim: Claim) -> float:
+    def stepped_down_s(self, claim: ElectionClaim) -> float:
         """Return when a leader matched `follows` more often than healthy leaders do, or inf."""
         # The first leader may also have reported that it had joined, so prefer the later leaders.
         usual_count = max(self.follows_counts[1:] or self.follows_counts or [0])

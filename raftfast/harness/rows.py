@@ -4,7 +4,7 @@ import math
 
 from raftfast.comparisons.failovers import Failover
 from raftfast.readers.method import Method
-from .entries import AT_ONCE_S, Claim, EntryKind, Episode
+from .entries import AT_ONCE_S, ElectionClaim, EntryKind, Episode
 from .history import ClusterHistory
 
 
@@ -46,7 +46,11 @@ def _first_rivals(history: ClusterHistory) -> tuple[str, ...]:
 
 
 def _outcome(
-    history: ClusterHistory, method: Method, episode: Episode, claims: list[Claim], began_s: float
+    history: ClusterHistory,
+    method: Method,
+    episode: Episode,
+    claims: list[ElectionClaim],
+    began_s: float,
 ) -> Failover:
     def since_ms(at_s: float) -> float:
         return round(1000 * max(0.0, at_s - began_s), 2)

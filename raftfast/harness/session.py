@@ -28,7 +28,7 @@ show whether it breaks down too."""
 _JUDGED_ROWS_PER_S = 200
 """This limits how often rows are checked, because a check holds the GIL and delays log lines."""
 
-Variants = tuple[Failovers, ...]
+MeasuredVariants = tuple[Failovers, ...]
 RowWriter = Callable[[int, Failover], None]
 
 
@@ -44,7 +44,7 @@ class WorseVariantError(RunError):
         self.__notes__ = getattr(cause, "__notes__", [])
 
 
-def unmeasured_variants(systems: Mapping[str, System], method: Method) -> Variants:
+def unmeasured_variants(systems: Mapping[str, System], method: Method) -> MeasuredVariants:
     """Return the variants without rows. Raises InputError if a system is not installed."""
     variants = []
     for name, system in systems.items():
@@ -81,7 +81,9 @@ def _version(system: System) -> str:
 class Session:
     """A context manager that adds rows to some variants. No server is left when it exits."""
 
-    def __init__(self, systems: Mapping[str, System], variants: Variants, clusters: int) -> None:
+    def __init__(
+        self, systems: Mapping[str, System], variants: MeasuredVariants, clusters: int
+    ) -> None:
         self._rows: list[list[list[Failover]]] = [[[] for _ in range(clusters)] for _ in variants]
         self._systems = [systems[variant.name] for variant in variants]
         self._variants = variants
@@ -104,7 +106,7 @@ class Session:
         self._processes.close()  # A thread may have made a folder in the meantime.
 
     @property
-    def measured(self) -> Variants:
+    def measured(self) -> MeasuredVariants:
         """The variants with all their rows so far."""
         variants = []
         with self._changed:
@@ -126,7 +128,7 @@ class Session:
         self,
         size: int,
         progress: Progress | None,
-        is_enough: Callable[[Variants], bool] | None = None,
+        is_enough: Callable[[MeasuredVariants], bool] | None = None,
     ) -> bool:
         """Wait until each variant has `size` new rows. Return False if fewer were enough.
 

@@ -17,7 +17,7 @@ from raftfast.errors import RunError
 from raftfast.readers.method import CUTS
 from .arguments import build_method, with_network
 from .cluster import ServerError
-from .session import RowWriter, Session, Variants, WorseVariantError
+from .session import MeasuredVariants, RowWriter, Session, WorseVariantError
 from .system import System
 from .times_file import writing
 from .verdicts import FaultResult, SuiteResult
@@ -40,7 +40,7 @@ FAULTS = {
     "rejoin": SuiteFault(16, length=(2, 4)),
 }
 """The faults in the order in which they run. Those that need network namespaces come last."""
-CLUSTERS = 8
+SUITE_CLUSTERS = 8
 
 _CALIBRATION_SIZE = 16
 _FURTHER_ROUNDS = 3
@@ -177,7 +177,7 @@ class SuiteRun:
             session.start(record, self.logs and self.logs / name)
             session.collect(size, progress, self._is_enough)
 
-    def _is_enough(self, variants: Variants) -> bool:
+    def _is_enough(self, variants: MeasuredVariants) -> bool:
         if variants[0].elections.hits(CENSORED) >= _LEADERLESS_MAX:
             return True
         return len(variants) > 1 and self.result.rules.has_certain_breach(variants)

@@ -21,7 +21,7 @@ from raftfast.comparisons.metrics import is_rate
 from raftfast.errors import RunError
 from raftfast.readers.method import Method
 from raftfast.statistics.intervals import Z
-from .session import Variants, WorseVariantError
+from .session import MeasuredVariants, WorseVariantError
 
 EXIT_BREACHED = 3
 EXIT_INCOMPLETE = 4
@@ -56,7 +56,7 @@ class GateRules:
         checklist = Checklist("", (), self.applying_to(first))
         return runner.check(checklist, baseline, elections=elections)
 
-    def has_certain_breach(self, variants: Variants) -> bool:
+    def has_certain_breach(self, variants: MeasuredVariants) -> bool:
         """Return whether a rate or a maximum is too far beyond its threshold for more rows to help.
 
         Other statistics are left out, because the first rows to arrive favour short times.
@@ -87,7 +87,7 @@ class FaultResult:
         omission: What this machine could not do, as a clause.
     """
 
-    variants: Variants
+    variants: MeasuredVariants
     rules: GateRules
     error: RunError | None = None
     omission: str = ""
@@ -213,7 +213,9 @@ class SuiteResult(Displayed):
     _REPORT = "raftfast.harness.suite_report:FaultSuiteReport"
     _ATTRIBUTES = "passed, faults, exit_code, rows()"
 
-    def __init__(self, variants: Variants, rules: GateRules, command: Sequence[str]) -> None:
+    def __init__(
+        self, variants: MeasuredVariants, rules: GateRules, command: Sequence[str]
+    ) -> None:
         self.variants = variants
         self.rules = rules
         self._command = command

@@ -2,7 +2,7 @@
 
 from matplotlib.figure import Figure
 
-from raftfast.output.plots.many_sides import Row, draw_many_sides
+from raftfast.output.plots.many_sides import SideRow, draw_many_sides
 from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.statistics.estimate import Estimate
 from .result import Leaderboard, Standing
@@ -18,12 +18,12 @@ def draw_leaderboard(
     )
 
 
-def _row(standing: Standing, by: str, reference: str) -> Row:
+def _row(standing: Standing, by: str, reference: str) -> SideRow:
     if not standing.place:
-        return Row(standing.strategy, {}, remark="not ranked")
+        return SideRow(standing.strategy, {}, remark="not ranked")
     value = standing.figure(by)
     margin = 1.96 * standing.error(by) * value
-    return Row(
+    return SideRow(
         f"{standing.place}. {standing.strategy}",
         {by: Estimate(value, value - margin, value + margin)},
         is_reference=standing.strategy == reference,

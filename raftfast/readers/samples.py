@@ -32,7 +32,7 @@ from .columns.ambiguities import BASELINE, alternative_names, checked_choice, se
 from .columns.clock_readings import check_no_clock
 from .columns.headings import ChosenColumn, Wanted, column_names, non_time_reason
 from .columns.other_columns import cells_with_units
-from .columns.outcomes import Outcomes, as_option
+from .columns.outcomes import RowOutcomes, as_option
 from .columns.summary_rows import sample_rows
 from .columns.summary_tables import check_individual_times
 from .columns.table_choice import add_outer_cells, choose_table
@@ -237,7 +237,7 @@ def _collect_cells(
     # These times, keyed by row index, help to find the columns that mark failures. They are read
     # without validation, because a failed row need not hold a valid time.
     times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
-    outcomes = Outcomes(
+    outcomes = RowOutcomes(
         table=table,
         names=names,
         rows=rows,

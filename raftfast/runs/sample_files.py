@@ -18,7 +18,7 @@ _ROWS = 10_000
 
 @naming_arguments(path=_KEY)
 def write(columns: Columns, path: str | os.PathLike[str]) -> None:
-    """Write the columns to a file, in the format given by its suffix (one of SUFFIXES).
+    """Write the columns to a file, in the format given by its suffix (one of SAMPLE_SUFFIXES).
 
     The file appears only when it is complete. In CSV, missing values are empty cells, and booleans
     are 0 and 1. Raises InputError if the suffix is not supported, the folder does not exist, or
@@ -59,5 +59,5 @@ def _write_parquet(samples: Columns, file: BinaryIO) -> None:
 
 _WRITERS = {".csv": _write_csv, ".npz": _write_npz, ".parquet": _write_parquet}
 
-SUFFIXES = tuple(_WRITERS)
+SAMPLE_SUFFIXES = tuple(_WRITERS)
 """The suffixes of the supported formats."""

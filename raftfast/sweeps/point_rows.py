@@ -28,7 +28,7 @@ class Rows(NamedTuple):
         counts: For each point, the values of `rows.COUNTS`.
         metrics: The table that `BatchSummary.statistics` returns.
         numbers: For each point, the number of each metric's row in that table.
-        rates: For each point, the columns of `rows.RATES`.
+        rates: For each point, the columns of `rows.STORED_RATES`.
     """
 
     counts: list[tuple[int, int, int, str]]

@@ -22,7 +22,7 @@ from typing import Literal, NamedTuple
 from raftfast._util.units import MONTH_DAYS
 from raftfast.statistics.counts import poisson_tail
 
-Reason = Literal[
+TuningReason = Literal[
     "longer",
     "shorter",
     "chosen",
@@ -138,7 +138,7 @@ INCIDENTS_MIN = 2
 
 
 @dataclass(frozen=True)
-class Evidence:
+class LoggedEvidence:
     """The evidence about a cluster's needless elections.
 
     `by_stalls` and `others` count only elections that happened while the timeout was at least as
@@ -167,7 +167,7 @@ class Evidence:
     share: float = 1.0
     is_changed: bool = False
     is_incident: bool = False
-    against_shorter: Reason | None = None
+    against_shorter: TuningReason | None = None
     incidents: float = math.inf
     hides_elections: bool = False
     survived: int = 0
@@ -186,7 +186,7 @@ class Evidence:
     def elections(self) -> int:
         return self.by_stalls + self.others
 
-    def unless_unexplained(self, reason: Reason) -> Reason:
+    def unless_unexplained(self, reason: TuningReason) -> TuningReason:
         """Return `reason`, or "unexplained" if stalls caused less than half of the elections."""
         return "unexplained" if self.others > self.by_stalls else reason
 
@@ -221,7 +221,7 @@ def far_exceeds_expected(observed: int, expected: float) -> bool:
     return observed > 0 and poisson_tail(observed, _EXCESS_FACTOR * expected) < _ALPHA
 
 
-class Decision(NamedTuple):
+class TuningDecision(NamedTuple):
     """The recommended value of the setting, and the reason for it.
 
     Attributes:
@@ -235,7 +235,7 @@ class Decision(NamedTuple):
     """
 
     value: int
-    reason: Reason
+    reason: TuningReason
     shortfall: Shortfall | None = None
 
 
@@ -245,8 +245,8 @@ def decide(
     is_at_most: Callable[[int, float], bool],
     current: int,
     accepted: float,
-    evidence: Evidence,
-) -> Decision:
+    evidence: LoggedEvidence,
+) -> TuningDecision:
     """Decide whether to keep the current value of a setting or to change it to one of `values`.
 
     The values are in ascending order, and a larger value gives a longer timeout. `needless` returns
@@ -259,9 +259,9 @@ def decide(
         return values[index] if index < len(values) else None
 
     if not evidence.tells_rate(accepted):
-        return Decision(current, _no_rate_reason(evidence))
+        return TuningDecision(current, _no_rate_reason(evidence))
     if evidence.contradicts(expected := needless(current)):
-        return Decision(current, evidence.unless_unexplained("misfit"))
+        return TuningDecision(current, evidence.unless_unexplained("misfit"))
     if evidence.shows_trouble and not is_at_most(current, SLACK * accepted):
         # Apart from random variation, the longest timeout causes the fewest elections.
         achievable = NEAR_MINIMUM_FACTOR * needless(values[-1])
@@ -275,13 +275,13 @@ def decide(
             evidence,
         )
     if evidence.per_month(evidence.elections) > accepted:
-        return Decision(current, evidence.unless_unexplained("chance"))
+        return TuningDecision(current, evidence.unless_unexplained("chance"))
     if evidence.hides_elections:
-        return Decision(current, "hidden")
+        return TuningDecision(current, "hidden")
     return _decide_shorter(shortest, values[0], current, accepted, evidence)
 
 
-def _no_rate_reason(evidence: Evidence) -> Reason:
+def _no_rate_reason(evidence: LoggedEvidence) -> TuningReason:
     if evidence.is_incident:
         return "incident"
     if evidence.elections:
@@ -297,24 +297,26 @@ def _decide_longer(
     expected: float,
     achievable: float,
     accepted: float,
-    evidence: Evidence,
-) -> Decision:
+    evidence: LoggedEvidence,
+) -> TuningDecision:
     """Decide whether to lengthen a timeout that causes `expected` needless elections a month."""
     reliable = evidence.reliable_per_month
     is_settling = evidence.is_changed and expected <= _SECOND_CHANGE_FACTOR * max(
         accepted, reliable
     )
     if is_settling and poisson_tail(evidence.elections, accepted * evidence.months) >= _ALPHA:
-        return Decision(current, "changed")
+        return TuningDecision(current, "changed")
     if evidence.incidents < INCIDENTS_MIN:
-        return Decision(current, evidence.unless_unexplained("incident"))
+        return TuningDecision(current, evidence.unless_unexplained("incident"))
     worthwhile = WORTHWHILE_FRACTION * max(expected, evidence.per_month(evidence.by_stalls))
     target = min(max(accepted, reliable, achievable), worthwhile)
     longer = shortest(target) if max(reliable, achievable) <= worthwhile else current
     if longer <= current:
-        return Decision(current, "few days" if achievable <= worthwhile < reliable else "stalls")
+        return TuningDecision(
+            current, "few days" if achievable <= worthwhile < reliable else "stalls"
+        )
     shortfall: Shortfall = "few days" if reliable > achievable else "upper bound"
-    return Decision(longer, "longer", shortfall if target > accepted else None)
+    return TuningDecision(longer, "longer", shortfall if target > accepted else None)
 
 
 def _decide_shorter(
@@ -322,17 +324,17 @@ def _decide_shorter(
     lowest: int,
     current: int,
     accepted: float,
-    evidence: Evidence,
-) -> Decision:
+    evidence: LoggedEvidence,
+) -> TuningDecision:
     """Decide whether to shorten the timeout to the shortest value that meets the limit."""
     if accepted < evidence.reliable_per_month:
-        return Decision(current, "few days")
+        return TuningDecision(current, "few days")
     best = shortest(accepted)
     if best is None or best > WORTHWHILE_FRACTION * current:
         is_bound = best == lowest and lowest > WORTHWHILE_FRACTION * current
-        return Decision(current, "lower bound" if is_bound else "keep")
+        return TuningDecision(current, "lower bound" if is_bound else "keep")
     if evidence.against_shorter is not None:
-        return Decision(current, evidence.against_shorter)
+        return TuningDecision(current, evidence.against_shorter)
     if evidence.is_changed and best > _SECOND_CHANGE_FRACTION * current:
-        return Decision(current, "changed")
-    return Decision(best, "shorter")
+        return TuningDecision(current, "changed")
+    return TuningDecision(best, "shorter")

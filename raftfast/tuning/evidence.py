@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from .clusters.cluster_data import ClusterData, Election, changes, needless
 from .clusters.metrics.member_series import Spans
-from .decision import Evidence, Reason
+from .decision import LoggedEvidence, TuningReason
 from .findings import incidents
 from .stall_rates import TAIL_FACTOR
 
@@ -13,7 +13,7 @@ _COINCIDENCE_S = 60
 """An election that a stall causes happens within this many seconds of the stall."""
 
 
-def election_evidence(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
+def election_evidence(data: ClusterData, timeout_ms: float | None = None) -> LoggedEvidence:
     """Return the evidence about needless elections at the given or the current timeout."""
     timeout_ms = timeout_ms or data.election_ms or math.inf
     counted = _counted_elections(data, timeout_ms)
@@ -31,7 +31,7 @@ def election_evidence(data: ClusterData, timeout_ms: float | None = None) -> Evi
         against_shorter = "unseen"
     elif data.timeout_changed and data.stalls_from == "metrics":
         against_shorter = "changed"  # The earlier stall lengths assume a timeout.
-    return Evidence(
+    return LoggedEvidence(
         days=days,
         by_stalls=by_stalls,
         others=explained + unexplained - by_stalls,
@@ -95,7 +95,7 @@ def _supporting_incidents(data: ClusterData, long_s: Sequence[float]) -> int:
     return len(incidents(stall.end_s for stall in data.stalls if stall.length_ms >= shortest_ms))
 
 
-def reason_against_shorter(data: ClusterData) -> Reason | None:
+def reason_against_shorter(data: ClusterData) -> TuningReason | None:
     if data.hides_elections:
         return "hidden"
     if data.stalls_from == "metrics" and data.leader is None and not data.has_only_counters:

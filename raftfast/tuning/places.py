@@ -3,18 +3,18 @@
 from collections.abc import Mapping
 
 # The names of etcd's settings.
-HEARTBEAT = "heartbeat-interval"
+HEARTBEAT_FLAG = "heartbeat-interval"
 TIMEOUT = "election-timeout"
 
-PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
+DEPLOYMENTS = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
 KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
 """The places that indicate a Kubernetes etcd cluster."""
 WITH_PRESET = ("k3s", "rke2")
 """The places that take their defaults from the preset of the same name."""
 
 PROFILES: Mapping[str, Mapping[str, int]] = {
-    "Standard": {HEARTBEAT: 100, TIMEOUT: 1000},
-    "Slower": {HEARTBEAT: 500, TIMEOUT: 2500},
+    "Standard": {HEARTBEAT_FLAG: 100, TIMEOUT: 1000},
+    "Slower": {HEARTBEAT_FLAG: 500, TIMEOUT: 2500},
 }
 """The only settings that OpenShift permits (Red Hat's documentation, "Set tuning parameters for
 etcd")."""

@@ -5,10 +5,10 @@ import math
 import pytest
 
 from raftfast.benchmarks.run_times import RunTimes, judge, judge_change, values_ms
-from raftfast.readers.run_summary import ABSENT, RunSummary
-from raftfast.statistics.breaches import Limit
+from raftfast.readers.run_summary import NO_SUMMARY, RunSummary
+from raftfast.statistics.breaches import RelativeLimit
 
-UPPER, LOWER = Limit(0.0, 1.25), Limit(0.0, 0.75, is_upper=False)
+UPPER, LOWER = RelativeLimit(0.0, 1.25), RelativeLimit(0.0, 0.75, is_upper=False)
 
 
 def runs(*times_ms, iterations=0):
@@ -35,10 +35,10 @@ def test_the_best_run_must_pass_the_third(limit, new_ms, bound_ms, is_breached, 
 
 def test_a_run_without_a_value_counts_as_the_slowest_of_its_side():
     failed, partly = RunSummary.of([math.inf]), RunSummary.of([1, math.inf])
-    side = [*runs(5, 7), ABSENT, failed, partly]
+    side = [*runs(5, 7), NO_SUMMARY, failed, partly]
     assert values_ms(side, "min") == [5, 7, 7, 7, 1]
     assert values_ms(side, "mean") == [5, 7, 7, 7, 7]
-    assert values_ms([ABSENT, failed], "min") == [math.inf, math.inf]
+    assert values_ms([NO_SUMMARY, failed], "min") == [math.inf, math.inf]
 
 
 @pytest.mark.parametrize(

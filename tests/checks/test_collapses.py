@@ -10,7 +10,7 @@ import pytest
 import scipy.stats
 
 import raftfast
-from raftfast.statistics.breaches import Limit, mean_p_value
+from raftfast.statistics.breaches import RelativeLimit, mean_p_value
 from raftfast.statistics.summary import Ordered
 from tests.support.command import raftfast as command
 
@@ -169,4 +169,6 @@ def test_the_test_of_a_mean_is_the_best_t_test_over_all_caps(last_ms):
     times_ms = np.append(np.linspace(150, 260, 29), last_ms)
     capped = np.minimum.outer(np.linspace(200, 1000, 8001), times_ms)
     best = scipy.stats.ttest_1samp(capped, 195, axis=1, alternative="greater").pvalue.min()
-    assert mean_p_value(Ordered(times_ms), None, Limit(195)) == pytest.approx(best, rel=1e-6)
+    assert mean_p_value(Ordered(times_ms), None, RelativeLimit(195)) == pytest.approx(
+        best, rel=1e-6
+    )

@@ -7,12 +7,12 @@ import tomllib
 import pytest
 
 import raftfast as api
-from raftfast.comparisons.elections import CHANGES, INCIDENT_RATES
+from raftfast.comparisons.elections import INCIDENT_RATES, LEADER_CHANGED
 from raftfast.scenarios import preset
 from raftfast.scenarios.keys.short_keys import full_key
 from raftfast.scenarios.schema import KEYS
 from raftfast.scenarios.systems import settings
-from raftfast.statistics.histograms.rows import RATES
+from raftfast.statistics.histograms.rows import STORED_RATES
 from raftfast.statistics.metric import full_metric
 from tests.support.command import ROOT, raftfast
 
@@ -109,7 +109,7 @@ def test_no_new_key_or_setting_takes_a_short_name_away():
 
 
 def test_every_rate_has_a_short_name():
-    for rate in (*(f"rate.{name}" for name in RATES), CHANGES, *INCIDENT_RATES):
+    for rate in (*(f"rate.{name}" for name in STORED_RATES), LEADER_CHANGED, *INCIDENT_RATES):
         assert full_metric(rate.removeprefix("rate.")) == rate
 
 

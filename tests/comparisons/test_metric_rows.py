@@ -10,7 +10,7 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.comparisons.metric_rows import Differences, find, judge
-from raftfast.comparisons.metrics import COUNTS, OPT_IN_COLUMNS, select_metrics
+from raftfast.comparisons.metrics import COUNTED_MEASUREMENTS, OPT_IN_COLUMNS, select_metrics
 from raftfast.comparisons.sides import HistogramColumns, SideColumn, Trials
 from raftfast.statistics.columns import COLUMNS, Columns
 from raftfast.statistics.differences import Difference
@@ -57,7 +57,7 @@ def test_a_cold_start_is_compared_in_the_expected_metrics():
         *times("election_ms"),
         "election_ms.faster",
         *times("detect_ms"),
-        *(f"{name}.mean" for name in COUNTS if name not in OPT_IN_COLUMNS),
+        *(f"{name}.mean" for name in COUNTED_MEASUREMENTS if name not in OPT_IN_COLUMNS),
         *RATES,
     ]
 

@@ -8,7 +8,7 @@ import pytest
 from scipy import stats
 
 from raftfast.statistics import breaches, means
-from raftfast.statistics.breaches import Limit
+from raftfast.statistics.breaches import RelativeLimit
 from raftfast.statistics.differences import UNKNOWN, balance
 from raftfast.statistics.earlier import format_2
 from raftfast.statistics.histograms import packing
@@ -31,7 +31,7 @@ def test_a_restricted_mean_has_an_interval_from_two_trials_on():
 @pytest.mark.parametrize(("size", "old_size"), [(2, 2), (3, 2), (3, 4), (5, 5)])
 def test_two_constants_are_as_far_apart_as_their_ranks(size, old_size):
     new, old = SampleMoments(size, 20.0, 0.0), SampleMoments(old_size, 10.0, 0.0)
-    p = breaches.stated_mean_p_value(new, old, Limit(0.0, 1.0), repeated(20.0, size))
+    p = breaches.stated_mean_p_value(new, old, RelativeLimit(0.0, 1.0), repeated(20.0, size))
     assert p == pytest.approx(1 / math.comb(size + old_size, size))
 
 
@@ -132,8 +132,8 @@ def test_any_order_of_values_is_sorted_and_counted(values):
 
 def test_two_values_suffice_for_a_breach_of_the_mean():
     new, old = Ordered(np.array([200.0, 210])), Ordered(np.linspace(90, 110, 30))
-    assert breaches.mean_p_value(new, old, Limit(0.0, 1.0)) < 0.05
-    assert breaches.mean_p_value(Ordered(new.values[:1]), old, Limit(0.0, 1.0)) == 1
+    assert breaches.mean_p_value(new, old, RelativeLimit(0.0, 1.0)) < 0.05
+    assert breaches.mean_p_value(Ordered(new.values[:1]), old, RelativeLimit(0.0, 1.0)) == 1
 
 
 def test_a_fraction_of_faster_trials_stays_between_0_and_1():

@@ -7,7 +7,7 @@ def roughen(patch: pytest.MonkeyPatch) -> None:
     from raftfast.runs.long_run import precision  # numpy must wait until conftest.py limits it.
 
     rough = precision.Precision(
-        precision.ROUGH,
+        precision.ROUGH_SIZE,
         faults_max=100,
         episodes_max=300,
         episodes_per_crash=4,

@@ -7,7 +7,7 @@ from raftfast._util.wording import counted
 from raftfast.benchmarks.names import short_names
 from raftfast.benchmarks.origins import mixture, origin_caveats
 from raftfast.benchmarks.outliers import outlier_clauses
-from raftfast.benchmarks.run_times import RUNS
+from raftfast.benchmarks.run_times import RUNS_WANTED
 from raftfast.benchmarks.runs import (
     MORE_RUNS,
     best_ms,
@@ -18,7 +18,7 @@ from raftfast.benchmarks.runs import (
 )
 from raftfast.checks.check_run import CheckRun
 from raftfast.checks.evaluation.outcomes import CheckedElections, CheckedScenario
-from raftfast.checks.result import NEW, REMOVED, CheckResult, Reason
+from raftfast.checks.result import NEW, REMOVED, CheckResult, UncheckedReason
 from raftfast.checks.thresholds import UNCHECKED
 from raftfast.comparisons.elections import Elections
 from .results import BenchmarkResult, CheckedBenchmark
@@ -62,7 +62,7 @@ class BenchmarkCheck(CheckRun):
         undersampled = sum(part.has_few_runs for part in self.benchmarks)
         if undersampled and has_folders:
             benchmarks = counted(undersampled, "benchmark")
-            yield f"a side has fewer than {RUNS} runs of {benchmarks}"
+            yield f"a side has fewer than {RUNS_WANTED} runs of {benchmarks}"
         elif undersampled:
             yield from self.single_runs
         if mismatched := len(self.mismatched_iterations):
@@ -76,7 +76,7 @@ class BenchmarkCheck(CheckRun):
         return [
             part.series
             for part in self.benchmarks
-            if any(result.reason is Reason.TIMER_OVERHEAD for result in part.results)
+            if any(result.reason is UncheckedReason.TIMER_OVERHEAD for result in part.results)
         ]
 
     @property
@@ -85,7 +85,9 @@ class BenchmarkCheck(CheckRun):
         for part in self.benchmarks:
             # A benchmark that is new in a folder of runs has no baseline yet, and cannot regress.
             if self.baseline is not None and part.are_runs and not part.before:
-                count -= sum(result.reason is Reason.NO_BASELINE for result in part.results)
+                count -= sum(
+                    result.reason is UncheckedReason.NO_BASELINE for result in part.results
+                )
         return count
 
     @property

@@ -28,7 +28,7 @@ from raftfast.benchmarks.runs import (
 )
 from raftfast.checks.evaluation.power import are_within_amounts
 from raftfast.checks.evaluation.significance import threshold_limits
-from raftfast.checks.result import CheckResult, Reason
+from raftfast.checks.result import CheckResult, UncheckedReason
 from raftfast.checks.thresholds import (
     BREACHED,
     OK,
@@ -43,7 +43,7 @@ from raftfast.checks.thresholds import (
 from raftfast.comparisons.elections import CENSORED, MINIMUM, Elections
 from raftfast.comparisons.metrics import is_rate
 from raftfast.readers.run_summary import RunSummary
-from raftfast.statistics.breaches import Limit
+from raftfast.statistics.breaches import RelativeLimit
 from raftfast.statistics.metric import Metric
 from .rounds import evaluate_rounds
 
@@ -155,13 +155,13 @@ def _check_runs(name: str, threshold: Threshold, sides: Sequence[Elections]) -> 
         has_test=False,
     )
     if threshold.is_relative and len(sides) < 2:
-        return replace(result, words=NO_BASELINE, reason=Reason.NO_BASELINE)
+        return replace(result, words=NO_BASELINE, reason=UncheckedReason.NO_BASELINE)
     if threshold.metric == CENSORED:
         return _check_failures(result, threshold, old, new)
     compared = sides if threshold.is_relative else [new]
     if threshold.metric not in run_metrics(compared):
         message = available_statistics_message(compared)
-        return replace(result, words=message, reason=Reason.INAPPLICABLE)
+        return replace(result, words=message, reason=UncheckedReason.INAPPLICABLE)
     return _check_times(result, threshold, judgements(threshold, sides))
 
 
@@ -187,7 +187,7 @@ def _check_times(
         return replace(result, status=BREACHED)
     if any(bound.depends_on_timer for bound in bounds):
         return replace(
-            result, status=UNDECIDED, words=_TIMER_OVERHEAD, reason=Reason.TIMER_OVERHEAD
+            result, status=UNDECIDED, words=_TIMER_OVERHEAD, reason=UncheckedReason.TIMER_OVERHEAD
         )
     if any(bound.may_be_breached for bound in bounds):
         return replace(result, status=UNDECIDED)
@@ -222,6 +222,6 @@ def hides_doubling(results: Sequence[CheckResult], sides: Sequence[Elections]) -
             margin = (threshold.bounds(old.best)[1] or 0.0) / old.best
             if margin >= 1:  # Doubling is allowed, so it only has to be detectable.
                 margin = 0.0
-            doubled = old.moved(Limit(0.0, 2.0))
-            hidden.append(not doubled.exceeds(old.moved(Limit(0.0, 1 + margin))))
+            doubled = old.moved(RelativeLimit(0.0, 2.0))
+            hidden.append(not doubled.exceeds(old.moved(RelativeLimit(0.0, 1 + margin))))
     return all(hidden) and not are_within_amounts(limited)

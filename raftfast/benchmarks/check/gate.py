@@ -6,7 +6,7 @@ from raftfast.benchmarks.outliers import without_outliers
 from raftfast.benchmarks.runs import is_benchmark
 from raftfast.benchmarks.subclasses import extended
 from raftfast.checks.baselines.baseline import Baseline
-from raftfast.checks.baselines.matching import Pairing, pair_series
+from raftfast.checks.baselines.matching import MatchedSeries, pair_series
 from raftfast.checks.evaluation.outcomes import CheckedElections, FailedPart
 from raftfast.checks.thresholds import UNCHECKED, ByMetric, part_name
 from raftfast.checks.times_gate import TimesGate
@@ -31,7 +31,7 @@ class BenchmarkGate(TimesGate):
 
     def pair(
         self, elections: Mapping[str, Elections], baseline: Baseline, allow_changed: bool
-    ) -> Pairing:
+    ) -> MatchedSeries:
         # Such failures fail any check, and a tool may have garbled their names.
         all_failed = all(side.method.tool and not side.sample.seen for side in elections.values())
         pairing = pair_series(
@@ -60,7 +60,7 @@ class BenchmarkGate(TimesGate):
         checked.results = [checked.own_result(result) for result in results]
         return checked
 
-    def missing(self, pairing: Pairing, measured: Sequence[CheckedElections]) -> list[str]:
+    def missing(self, pairing: MatchedSeries, measured: Sequence[CheckedElections]) -> list[str]:
         """Return the baseline's benchmarks that all or some of the measured runs lack."""
         missing = super().missing(pairing, measured)
         for part in measured:

@@ -12,7 +12,7 @@ from raftfast.comparisons.measurements.election_differences import difference_be
 from raftfast.readers.benchmarks.formats import missing_rounds_message
 from raftfast.readers.run_summary import RunSummary
 from raftfast.statistics import breaches
-from raftfast.statistics.breaches import Hits, Limit
+from raftfast.statistics.breaches import Hits, RelativeLimit
 from raftfast.statistics.differences import Difference
 from raftfast.statistics.summary import Ordered, repeated
 from .raw_values import ROUND_TERMS
@@ -63,7 +63,7 @@ class StatedEvaluation(RoundsEvaluation):
         limits = threshold_limits(threshold)
         return min(breaches.stated_mean_p_value(new, old, limit, shortest) for limit in limits)
 
-    def _p_of_rate(self, metric: str, limit: Limit, change: Difference | None) -> float:
+    def _p_of_rate(self, metric: str, limit: RelativeLimit, change: Difference | None) -> float:
         hits = [Hits(side.failures, 0, side.size) for side in self._sides]
         return breaches.rate_p_value(hits[-1], hits[0] if change else None, limit)
 

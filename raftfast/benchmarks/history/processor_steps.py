@@ -21,7 +21,7 @@ from raftfast.checks.history.result import HistoryPoint, HistoryStep
 from raftfast.comparisons.elections import Elections
 from raftfast.statistics.metric import Metric
 from .result import BenchmarkTrend
-from .trends import Sides
+from .trends import TimesByVersion
 
 _TIME_VERDICTS = (SLOWER, FASTER, SAME, UNDECIDED)
 
@@ -43,7 +43,9 @@ class _Change(NamedTuple):
 
 
 def without_processor_changes(
-    trends: Sequence[BenchmarkTrend], sides: Sides, search: Callable[[Sides], list[BenchmarkTrend]]
+    trends: Sequence[BenchmarkTrend],
+    sides: TimesByVersion,
+    search: Callable[[TimesByVersion], list[BenchmarkTrend]],
 ) -> list[BenchmarkTrend]:
     """Return a benchmark's trends, keeping only the steps confirmed on a single processor.
 
@@ -65,7 +67,7 @@ def without_processor_changes(
 
 
 def _combined(
-    trend: BenchmarkTrend, parts: Sequence[BenchmarkTrend], sides: Sides
+    trend: BenchmarkTrend, parts: Sequence[BenchmarkTrend], sides: TimesByVersion
 ) -> BenchmarkTrend:
     """Combine the steps of `parts`, which holds the same trend once for each processor."""
     credible = [change for part in parts for change in _credible_changes(part, trend)]
@@ -102,7 +104,10 @@ def _combined(
 
 
 def _is_measured_across(
-    before: HistoryPoint, after: HistoryPoint, parts: Sequence[BenchmarkTrend], sides: Sides
+    before: HistoryPoint,
+    after: HistoryPoint,
+    parts: Sequence[BenchmarkTrend],
+    sides: TimesByVersion,
 ) -> bool:
     """Return whether the code's share of a jump between two processors is known.
 
@@ -156,7 +161,7 @@ def _merged(changes: Sequence[_Change]) -> list[_Change]:
     return merged
 
 
-def _likeliest_version(change: _Change, trend: BenchmarkTrend, sides: Sides) -> int:
+def _likeliest_version(change: _Change, trend: BenchmarkTrend, sides: TimesByVersion) -> int:
     """Return the version in the change's range whose jump best matches the change."""
     errors = {}
     for before, after in _switches(trend, sides):
@@ -166,14 +171,16 @@ def _likeliest_version(change: _Change, trend: BenchmarkTrend, sides: Sides) -> 
     return min(errors, key=errors.__getitem__, default=change.latest)
 
 
-def _switches(trend: BenchmarkTrend, sides: Sides) -> Iterator[tuple[HistoryPoint, HistoryPoint]]:
+def _switches(
+    trend: BenchmarkTrend, sides: TimesByVersion
+) -> Iterator[tuple[HistoryPoint, HistoryPoint]]:
     """Yield the consecutive points that come from different processors."""
     for before, after in pairwise(trend.course):
         if sides[before.version].method.processors != sides[after.version].method.processors:
             yield before, after
 
 
-def _processor_changes(trend: BenchmarkTrend, sides: Sides) -> Iterator[HistoryStep]:
+def _processor_changes(trend: BenchmarkTrend, sides: TimesByVersion) -> Iterator[HistoryStep]:
     stepped = {step.version for step in trend.steps}
     for before, after in _switches(trend, sides):
         if after.version in stepped or _is_large(before.value, after.value):

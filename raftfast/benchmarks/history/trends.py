@@ -16,13 +16,13 @@ from raftfast.checks.history.result import HistoryPoint, HistoryStep
 from raftfast.checks.result import NEW, REMOVED
 from raftfast.checks.thresholds import ByMetric, Threshold, limits_slowdown
 from raftfast.comparisons.elections import CENSORED, Elections
-from raftfast.comparisons.metric_rows import BAND
+from raftfast.comparisons.metric_rows import DEFAULT_BAND
 from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES
 from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.steps import RUNS_MIN, find_steps, lasting_doublings, with_noise
 from .result import BenchmarkTrend
 
-Sides = Mapping[int, Elections]
+TimesByVersion = Mapping[int, Elections]
 """The times of one benchmark in each version that has it."""
 
 _RUNS_SD = 0.07
@@ -36,7 +36,7 @@ histories, that leaves 3 % of false steps, and finds 86 % of the doublings of a 
 
 
 def run_trends(
-    name: str, sides: Sides, metrics: Sequence[str], thresholds: ByMetric
+    name: str, sides: TimesByVersion, metrics: Sequence[str], thresholds: ByMetric
 ) -> Iterator[BenchmarkTrend]:
     """Yield trends of each version's best run. `metrics` defaults to those with a threshold."""
     available = benchmark_runs.run_metrics(sides.values())
@@ -49,7 +49,7 @@ def run_trends(
             yield with_steps(trend, sides, thresholds)
 
 
-def best_points(sides: Sides, metric: str) -> list[HistoryPoint]:
+def best_points(sides: TimesByVersion, metric: str) -> list[HistoryPoint]:
     points = []
     for version, side in sides.items():
         best_ms = RunTimes.of(benchmark_runs.values_ms(side, metric)).best
@@ -67,7 +67,9 @@ def slowdown_thresholds(thresholds: ByMetric, metric: str) -> list[Threshold]:
     ]
 
 
-def with_steps(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> BenchmarkTrend:
+def with_steps(
+    trend: BenchmarkTrend, sides: TimesByVersion, thresholds: ByMetric
+) -> BenchmarkTrend:
     """Return the trend with the steps, outliers and drift that its threshold implies."""
     points = trend.course
     limits = slowdown_thresholds(thresholds, trend.metric)
@@ -92,7 +94,9 @@ def with_steps(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> Ben
     )
 
 
-def _confirmed_jumps(points: Sequence[HistoryPoint], sides: Sides, metric: str) -> set[int]:
+def _confirmed_jumps(
+    points: Sequence[HistoryPoint], sides: TimesByVersion, metric: str
+) -> set[int]:
     """Return the versions whose repeated runs confirm a jump, even if it does not last.
 
     Runs that share a machine do not show the noise between versions, so the jump must exceed that.
@@ -110,7 +114,7 @@ def _confirmed_jumps(points: Sequence[HistoryPoint], sides: Sides, metric: str) 
 class _StepSearch:
     """Finds the points at which `check` would fail when comparing earlier and later versions."""
 
-    sides: Sides
+    sides: TimesByVersion
     metric: str
     limits: Sequence[Threshold]
     tolerance: float  # It applies if there are no limits.
@@ -172,7 +176,9 @@ def _change(
     return checked_change(old, new, thresholds)
 
 
-def trend_verdict(trend: BenchmarkTrend, sides: Sides, latest: int, thresholds: ByMetric) -> str:
+def trend_verdict(
+    trend: BenchmarkTrend, sides: TimesByVersion, latest: int, thresholds: ByMetric
+) -> str:
     """Return the verdict on version `latest` relative to the benchmark's first version."""
     if latest not in sides:
         return REMOVED
@@ -188,7 +194,7 @@ def trend_verdict(trend: BenchmarkTrend, sides: Sides, latest: int, thresholds: 
     return _time_verdict(trend, sides, thresholds)
 
 
-def _time_verdict(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> str:
+def _time_verdict(trend: BenchmarkTrend, sides: TimesByVersion, thresholds: ByMetric) -> str:
     first, last = sides[min(sides)], sides[max(sides)]
     if trend.limit or benchmark_runs.are_runs(sides.values()):
         limits = slowdown_thresholds(thresholds, trend.metric)
@@ -209,7 +215,9 @@ def _time_verdict(trend: BenchmarkTrend, sides: Sides, thresholds: ByMetric) -> 
     if trend.has_changed:
         has_risen = (trend.total.ci95[0] or 0) > 0
         return SLOWER if has_risen else FASTER
-    is_narrow = all(end is not None and abs(end - 1) <= BAND for end in trend.total.ratio_ci95)
+    is_narrow = all(
+        end is not None and abs(end - 1) <= DEFAULT_BAND for end in trend.total.ratio_ci95
+    )
     return SAME if is_narrow else UNDECIDED
 
 

@@ -27,7 +27,7 @@ from raftfast.comparisons.elections import CENSORED, MINIMUM, Elections
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.result import Compared
 from raftfast.output.plots.quantity import Quantity
-from raftfast.output.reports.compare.elections import Centre, FilesReport, Measured, Terms
+from raftfast.output.reports.compare.elections import Centre, ComparedFile, FilesReport, Terms
 from raftfast.output.reports.compare.series import MORE_FAILURES, SeriesReport, row_verdict
 from raftfast.output.reports.document import Document, Figure, Item, Medium, Report, Strong
 from raftfast.readers.method import MEMORY_UNIT
@@ -84,7 +84,7 @@ class RoundsReport(FilesReport):
         by_name = {side.name: [side.measured] for side in self.compared.sides}
         return [*origin_notes(by_name), *noise_notes([self._sides])]
 
-    def _mean_name(self, row: Comparison, other: Measured) -> str:
+    def _mean_name(self, row: Comparison, other: ComparedFile) -> str:
         return "The mean" if is_benchmark([self.first.times, other.times]) else row.metric
 
 
@@ -97,13 +97,13 @@ class MeansReport(RoundsReport):
     def json(self) -> dict[str, Any]:
         return super().json() | {"are_means": True}
 
-    def _is_sound(self, row: Comparison, other: Measured) -> bool:
+    def _is_sound(self, row: Comparison, other: ComparedFile) -> bool:
         return True  # No median can take the place of the mean.
 
     def _plotted_metrics(self, fewest: int) -> list[str]:
         return [MEAN]
 
-    def _mean_notes(self, other: Measured) -> list[str]:
+    def _mean_notes(self, other: ComparedFile) -> list[str]:
         note = "The summary compares means, because a file lacks the individual times."
         return [note, *super()._mean_notes(other)]
 
@@ -224,7 +224,7 @@ class FoldersReport(ToolsReport):
             )
 
 
-def _drawn_runs(label: str, compared: Compared, other: Measured) -> DrawnRuns:
+def _drawn_runs(label: str, compared: Compared, other: ComparedFile) -> DrawnRuns:
     metric = compared.asked[0]
     old, new = compared.sides[0].measured, other.times
     change = benchmark_change(old, new, metric, compared.band)

@@ -20,7 +20,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from raftfast._util.interrupts import run_interruptibly
-from raftfast.checks.result import ADVICE, CheckResult, Reason
+from raftfast.checks.result import ADVICE, CheckResult, UncheckedReason
 from raftfast.checks.thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
@@ -180,7 +180,7 @@ def throughput_result(
         interval = now.low, now.high
     elif before is None:
         unchecked = CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED)
-        return replace(unchecked, words="there is no baseline", reason=Reason.NO_BASELINE)
+        return replace(unchecked, words="there is no baseline", reason=UncheckedReason.NO_BASELINE)
     else:
         reference = before.value
         estimated = now.value - before.value

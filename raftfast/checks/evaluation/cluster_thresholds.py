@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from raftfast.checks.baselines.record import Reference
 from raftfast.checks.checklist import ChecklistEntry
-from raftfast.checks.result import CheckResult, Reason
+from raftfast.checks.result import CheckResult, UncheckedReason
 from raftfast.checks.thresholds import (
     BREACHED,
     CLUSTER_DEFAULTS,
@@ -73,12 +73,12 @@ def cluster_results(
         )
         now = cluster.record.figures.get(threshold.metric)
         before = stored.figures.get(threshold.metric) if stored else None
-        is_unmeasurable = cluster.evidence.reason == evidences.Reason.UNMEASURABLE
+        is_unmeasurable = cluster.evidence.reason == evidences.FlawReason.UNMEASURABLE
         if before is None and threshold not in entry.thresholds and not is_unmeasurable:
             continue  # A default has nothing to compare with.
         if threshold.is_relative and reference.record is None:
             words = "there is no baseline"
-            yield replace(result, status=UNCHECKED, words=words, reason=Reason.NO_BASELINE)
+            yield replace(result, status=UNCHECKED, words=words, reason=UncheckedReason.NO_BASELINE)
         elif now is None:
             yield _without_figure(result, cluster.evidence.flaw, is_edited=reference.has_edits)
         elif not threshold.is_relative:
@@ -96,12 +96,12 @@ def _without_figure(
 ) -> CheckResult:
     if flaw is None:
         words = "no other server can replace the leader"
-        return replace(result, status=UNCHECKED, words=words, reason=Reason.INAPPLICABLE)
-    if flaw.reason == evidences.Reason.NO_LEADER:
+        return replace(result, status=UNCHECKED, words=words, reason=UncheckedReason.INAPPLICABLE)
+    if flaw.reason == evidences.FlawReason.NO_LEADER:
         return replace(result, status=BREACHED, words=flaw.text)
-    reason = Reason.INAPPLICABLE if flaw.text == OTHER_FAULTS else None
-    if is_edited and flaw.reason == evidences.Reason.UNMEASURABLE:
-        reason = Reason.UNMEASURED_EDIT
+    reason = UncheckedReason.INAPPLICABLE if flaw.text == OTHER_FAULTS else None
+    if is_edited and flaw.reason == evidences.FlawReason.UNMEASURABLE:
+        reason = UncheckedReason.UNMEASURED_EDIT
     return replace(result, status=UNCHECKED, words=flaw.text, reason=reason)
 
 

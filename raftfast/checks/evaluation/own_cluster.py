@@ -17,7 +17,7 @@ from raftfast.runs.long_run.faults import OWN
 from raftfast.runs.long_run.hazards import network_may_depose
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.own_faults import begins_with_crash, choose_faults
-from raftfast.runs.long_run.precision import ROUGH
+from raftfast.runs.long_run.precision import ROUGH_SIZE
 from raftfast.runs.long_run.stalls import has_slow_writes
 from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates, has_spare_voter
 from raftfast.scenarios.scenario import Scenario
@@ -63,7 +63,7 @@ def measure_own_cluster(
         is_sampled = not is_wanted and engine.name() == engine.PYTHON
         if is_sampled and judge.is_costly:
             return None
-        size = ROUGH if is_sampled else None
+        size = ROUGH_SIZE if is_sampled else None
         evidence = settled_rate(judge, min(rate_limits, default=math.inf), size)
     except RaftfastError as error:
         return OwnCluster(Evidence.of_error(error), ClusterRecord({}, guarded))

@@ -16,7 +16,7 @@ import numpy as np
 from raftfast.checks.thresholds import Threshold
 from raftfast.comparisons.metrics import unrestricted_name
 from raftfast.statistics import breaches
-from raftfast.statistics.breaches import Hits, Limit
+from raftfast.statistics.breaches import Hits, RelativeLimit
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.observed import Observed
@@ -39,21 +39,22 @@ class GateSamples(NamedTuple):
             return False
         new, old = (Hits(side.bounds.size, 0, side.size) for side in (self.new, self.old))
         return (
-            not self.new.exact.size or breaches.rate_p_value(new, old, Limit(0.0, 1.0)) < ALPHA / 2
+            not self.new.exact.size
+            or breaches.rate_p_value(new, old, RelativeLimit(0.0, 1.0)) < ALPHA / 2
         )
 
 
-def threshold_limits(threshold: Threshold) -> Iterator[Limit]:
+def threshold_limits(threshold: Threshold) -> Iterator[RelativeLimit]:
     for bound, is_upper in (threshold.high, True), (threshold.low, False):
         if bound is None:
             continue
         if threshold.of == "ratio":
-            yield Limit(0.0, 1 + bound, is_upper)
+            yield RelativeLimit(0.0, 1 + bound, is_upper)
         else:
-            yield Limit(bound, float(threshold.of == "change"), is_upper)
+            yield RelativeLimit(bound, float(threshold.of == "change"), is_upper)
 
 
-def p_of_breach(metric: Metric, limit: Limit, samples: GateSamples) -> float:
+def p_of_breach(metric: Metric, limit: RelativeLimit, samples: GateSamples) -> float:
     """Return the one-sided p-value for a statistic of a measurement being beyond a limit."""
     new, old = samples
     if metric.over_ms is not None:
@@ -71,7 +72,7 @@ def p_of_breach(metric: Metric, limit: Limit, samples: GateSamples) -> float:
     return breaches.mean_p_value(new.lowest, old.lowest if old else None, limit, event=new.event)
 
 
-def _p_of_extreme(metric: Metric, limit: Limit, sample: Observed) -> float:
+def _p_of_extreme(metric: Metric, limit: RelativeLimit, sample: Observed) -> float:
     """Return 0 if the minimum or the maximum is above an upper bound, and otherwise 1."""
     if not limit.is_upper:
         return 1.0

@@ -7,7 +7,7 @@ import click
 
 from raftfast._secrets import public_assignment
 from raftfast._util.units import FRACTION_UNITS, TIMES_MS
-from raftfast.cli.help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
+from raftfast.cli.help import OUTPUT_SECTION, STATISTICS_SECTION, LongCommand, heading
 from raftfast.cli.invocation import SecretOption, is_given
 from raftfast.cli.messages import print_advice, print_message
 from raftfast.cli.option_types import OUTPUT, integer_parser, lengths_ms, quantity
@@ -159,7 +159,7 @@ def _loss(text: str) -> float:
     multiple=True,
     help="Measure a variant for each of these values, and compare the variants. Repeatable.",
 )
-@heading(STATISTICS)
+@heading(STATISTICS_SECTION)
 @click.option(
     "--until",
     type=click.Choice(("decided",)),

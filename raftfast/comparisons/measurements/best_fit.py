@@ -30,7 +30,7 @@ from .fit import (
     simulated_ms,
     single_times,
 )
-from .misfit import TIMES_MIN, Explanation, explain
+from .misfit import FITTED_TIMES_MIN, Explanation, explain
 
 _SIMULATION = "the simulation"
 _WRITE_INTERVALS = 2
@@ -164,7 +164,7 @@ class Fitter:
             return fit
         if fit.column == "committed_ms" and _is_delayed_by_polling(best, method.write_ms):
             return replace(fit, write_ms=method.write_ms)
-        if np.isfinite(measured.sample.by_trial).sum() < TIMES_MIN:
+        if np.isfinite(measured.sample.by_trial).sum() < FITTED_TIMES_MIN:
             return replace(fit, has_few_times=True)
         explanations = explain(
             measured.sample.by_trial,

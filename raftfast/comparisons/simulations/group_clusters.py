@@ -64,7 +64,7 @@ def with_group_clusters(
     stalls = result.table.stalls
     points = [point for group in groups for point in group.values()]
     is_stored = not stalls.is_final and all(point in stalls.contenders for point in points)
-    size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH)
+    size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH_SIZE)
     if is_single:
         size = sample_size(faults, compared.trials)
     if isinstance(progress, DetailedProgress):
@@ -73,7 +73,9 @@ def with_group_clusters(
         progress = None  # A plain function counts only groups.
     with result._measurements.session(progress):
         clusters = _measured(result, groups, faults, None if is_stored else size)
-        (suspected,) = _measured(result, [{} if is_single else suspects], faults, precisions.ROUGH)
+        (suspected,) = _measured(
+            result, [{} if is_single else suspects], faults, precisions.ROUGH_SIZE
+        )
     if is_single:
         compared = with_prices(compared, by_group[0], faults, clusters[0])
         compared = excusing_unsurvivable(compared, by_group[0], faults, jobs)

@@ -10,7 +10,7 @@ from raftfast.comparisons.sides import Trials, TwoSides
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import Metric
 
-GROUPS_MAX = 12
+SHOWN_GROUPS_MAX = 12
 """The largest number of groups of sweep points that are shown individually with a winner."""
 
 

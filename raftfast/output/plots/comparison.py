@@ -23,7 +23,7 @@ from raftfast.scenarios.strategies.named_strategies import all_strategies
 from raftfast.statistics.estimate import Estimate
 from raftfast.statistics.metric import FAILOVERS, Metric
 from .cumulative import column_sample, draw_curve, mark_limits, set_axes
-from .many_sides import Row, draw_many_sides
+from .many_sides import SideRow, draw_many_sides
 from .style import (
     FAINT,
     draw_interval,
@@ -170,11 +170,11 @@ def draw_in_rows(
     `is_ranking` is false if the sides face different conditions.
     """
     references = [part.reference for part in compared._by_condition.values() or [compared]]
-    results: dict[Row, Result] = {}
+    results: dict[SideRow, Result] = {}
     for name, side_estimates in estimates.items():
         result = compared[name]
         strategy = result.scenario.strategy
-        row = Row(
+        row = SideRow(
             label(name),
             side_estimates,
             is_reference=name in references,
@@ -185,7 +185,7 @@ def draw_in_rows(
         results[row] = result
     metrics = list(estimates[compared.reference])
 
-    def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
+    def draw_curves(axes: Axes, styles: Mapping[SideRow, Mapping[str, Any]]) -> None:
         samples = [column_sample(results[row], compared.main_time) for row in styles]
         set_axes(axes, samples, [results[row] for row in styles])
         for sample, look in zip(samples, styles.values(), strict=True):

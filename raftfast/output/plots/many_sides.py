@@ -40,12 +40,12 @@ _CURVES_IN = 2.8
 _LOG_RATIO = 5
 """An axis is logarithmic if its largest value is this multiple of its smallest value."""
 
-DrawCurves = Callable[[Axes, Mapping["Row", Mapping[str, object]]], None]
+DrawCurves = Callable[[Axes, Mapping["SideRow", Mapping[str, object]]], None]
 """A function that draws the distributions of some sides, given the style of each."""
 
 
 @dataclass(frozen=True, eq=False)
-class Row:
+class SideRow:
     """One side. A side that never had a leader has a `remark` instead of `estimates`.
 
     `is_custom` marks a strategy that the user wrote, and `is_winner` a side that the title names.
@@ -72,7 +72,7 @@ class Row:
 
 @style()
 def draw_many_sides(
-    rows: Sequence[Row],
+    rows: Sequence[SideRow],
     metrics: Sequence[str],
     title: str,
     facts: str,
@@ -124,7 +124,9 @@ def draw_many_sides(
     return figure
 
 
-def _select_rows(rows: Sequence[Row], metric: str | None) -> tuple[list[Row], list[Row]]:
+def _select_rows(
+    rows: Sequence[SideRow], metric: str | None
+) -> tuple[list[SideRow], list[SideRow]]:
     """Return the rows that are shown, in their given order, and the rows that get a curve.
 
     The reference and the user's own strategies take precedence over the best sides in `metric`.
@@ -139,7 +141,7 @@ def _select_rows(rows: Sequence[Row], metric: str | None) -> tuple[list[Row], li
     return [row for row in rows if row in kept], [row for row in coloured if not row.remark]
 
 
-def _legend(rows: Sequence[Row]) -> str:
+def _legend(rows: Sequence[SideRow]) -> str:
     legend = "; with 95 % intervals"
     if any(row.is_reference for row in rows):
         legend += "; percentages: change from the reference"
@@ -158,7 +160,7 @@ def _labels(names: Sequence[str]) -> list[str]:
     return shorten_all(names, _NAME_MAX)
 
 
-def _label_rows(axes: Axes, names: Mapping[Row, str], heading: str) -> None:
+def _label_rows(axes: Axes, names: Mapping[SideRow, str], heading: str) -> None:
     texts = [f"{name} (reference)" if row.is_reference else name for row, name in names.items()]
     axes.set_yticks(range(len(texts)), texts, size=9)
     axes.set_ylabel("\n".join(wrap(heading, _NAME_MAX, break_on_hyphens=False)), fontsize=9)
@@ -167,12 +169,12 @@ def _label_rows(axes: Axes, names: Mapping[Row, str], heading: str) -> None:
             label.set_fontweight("bold")
 
 
-def _estimates(rows: Sequence[Row], metric: str) -> list[Estimate | None]:
+def _estimates(rows: Sequence[SideRow], metric: str) -> list[Estimate | None]:
     factor = metric_factor(metric)
     return [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
 
 
-def _drawn_values(rows: Sequence[Row], metric: str) -> list[float]:
+def _drawn_values(rows: Sequence[SideRow], metric: str) -> list[float]:
     """Return the values and the ends of the intervals that a panel draws."""
     estimates = [estimate for estimate in _estimates(rows, metric) if estimate is not None]
     drawn = [estimate for estimate in estimates if estimate.value is not None]
@@ -180,7 +182,7 @@ def _drawn_values(rows: Sequence[Row], metric: str) -> list[float]:
 
 
 def _draw_panel(
-    axes: Axes, rows: Sequence[Row], metric: str, styles: Mapping[Row, Mapping[str, object]]
+    axes: Axes, rows: Sequence[SideRow], metric: str, styles: Mapping[SideRow, Mapping[str, object]]
 ) -> None:
     estimates = _estimates(rows, metric)
     axes.set_ylim(len(rows) - 0.5, -0.5)

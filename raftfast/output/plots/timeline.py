@@ -25,10 +25,10 @@ from raftfast._util.wrapping import wrap
 from raftfast.runs.traces.timeline import (
     STATE_HEADER,
     Arrow,
-    Caption,
     RunningTimer,
     Stretch,
     Timeline,
+    TimelineCaption,
     server_states,
     timeline,
 )
@@ -314,7 +314,7 @@ def _draw_times(axes: Axes, scale: TimeAxis) -> None:
             axes.text((begin + end) / 2, 0, text, **look)
 
 
-def _lay_out(captions: list[Caption], scale: TimeAxis) -> list[_PlacedCaption]:
+def _lay_out(captions: list[TimelineCaption], scale: TimeAxis) -> list[_PlacedCaption]:
     """Place the captions that fit.
 
     A caption begins at its time, or as close to it as the other captions allow.

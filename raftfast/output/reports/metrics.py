@@ -27,7 +27,7 @@ from raftfast.comparisons.simulations.winner import side_costs
 from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import FAILOVERS, RATE, Metric
-from .descriptions import Finding
+from .descriptions import TrialsFinding
 from .document import CodeText, Medium, Strong, Table
 
 _TIED_MAX = 3
@@ -442,24 +442,26 @@ class SideTable:
             first_column = self.columns[self.metrics[0]]
             self.order.sort(key=lambda side: first_column.costs[side])
 
-    def best_sentence(self) -> Finding:
+    def best_sentence(self) -> TrialsFinding:
         """Return up to two sentences on the best sides, beginning with the first metric."""
         if not self.metrics:  # Metrics such as election_ms.faster have no value for a single side.
-            return Finding("These metrics name no winner. The CSV has their value for each pair.")
+            return TrialsFinding(
+                "These metrics name no winner. The CSV has their value for each pair."
+            )
         # `best` follows the order of the columns, so a winner of the first metric comes first.
         sentences = [f"{name} has {_superlatives(won)}." for name, won in self.best.items()]
         first_metric = self.metrics[0]
         first_column = self.columns[first_metric]
         if first_column.winner is not None:
             sentences[0] += self._lead(first_metric)
-            return Finding(" ".join(sentences[:2]), begins_with_name=True)
+            return TrialsFinding(" ".join(sentences[:2]), begins_with_name=True)
         if 1 < len(first_column.tied) <= _TIED_MAX:
             names = [self.names[side] for side in first_column.tied]
             opening = f"{joined(names, 'or')} has {_superlatives([first_metric])}."
             opening += self._lead(first_metric)
-            return Finding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
+            return TrialsFinding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
         opening = f"There is no clear winner for {listed([first_metric], in_prose=True)}."
-        return Finding(" ".join([opening, *sentences[:1]]))
+        return TrialsFinding(" ".join([opening, *sentences[:1]]))
 
     def _lead(self, metric: str) -> str:
         """Return a sentence on the best side's lead over the reference, or else the runner-up."""

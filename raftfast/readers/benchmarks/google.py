@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from raftfast._util.wording import counted
-from .tool_output import STATISTICS, Benchmark, Output, Records, nested_value
+from .tool_output import TOOL_STATISTICS, Benchmark, Output, Records, nested_value
 
 _USUAL_AGGREGATES = ("mean", "median", "stddev", "cv")
 _COMPLEXITY_AGGREGATES = ("BigO", "RMS")
@@ -67,7 +67,7 @@ def read_google(output: Output, records: Records, document: Any) -> None:
             _add_round(benchmark(name), record)
     for name, rows in aggregates.items():
         if "mean" in rows and not benchmark(name).metrics:
-            for row in (rows[key] for key in STATISTICS.values() if key in rows):
+            for row in (rows[key] for key in TOOL_STATISTICS.values() if key in rows):
                 output.require(row, row["name"], "iterations", *_TIMES, "time_unit")
             _add_aggregates(benchmark(name), rows)
         else:
@@ -133,5 +133,7 @@ def _add_aggregates(benchmark: Benchmark, rows: Mapping[str, Record]) -> None:
     mean = rows["mean"]
     size = int(mean.get("repetitions") or mean["iterations"])
     for metric, unit in _units(mean).items():
-        stated = {name: float(rows[key][metric]) for name, key in STATISTICS.items() if key in rows}
+        stated = {
+            name: float(rows[key][metric]) for name, key in TOOL_STATISTICS.items() if key in rows
+        }
         benchmark.state(metric, stated, size, unit, iterations=0)

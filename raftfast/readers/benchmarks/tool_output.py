@@ -13,7 +13,7 @@ from raftfast.readers.text_files import TextFile
 
 Records = Sequence[Mapping[str, Any]]
 
-STATISTICS = {
+TOOL_STATISTICS = {
     "min": "min",
     "p25": "q1",
     "p50": "median",

@@ -91,7 +91,7 @@ def checked_criteria(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
 
 
 @dataclass
-class Outcomes:
+class RowOutcomes:
     """The rows of a table. `times_ms` holds the numbers in `column`, by the index of their row.
 
     With `is_latency`, the times are input for a scenario, to which --failed-if does not apply.

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from raftfast._util.error_messages import Origin, listed, show
 from raftfast._util.wording import counted, joined
 from raftfast.readers.columns.other_columns import cells_with_units
-from raftfast.readers.columns.outcomes import Outcomes
+from raftfast.readers.columns.outcomes import RowOutcomes
 from raftfast.readers.reading import Reading, announce
 from raftfast.readers.recognition import read_each_table, tables_in
 from raftfast.readers.tables.cells import (
@@ -220,7 +220,7 @@ def _latencies_by_pair(
     """Return the latency cell of each pair of places. It is empty if the measurement failed."""
     texts = cells_with_units(table, headings, rows, column)
     times_ms = rough_times_ms(texts, unit=None)
-    outcomes = Outcomes(
+    outcomes = RowOutcomes(
         table=table, names=headings, rows=rows, column=column, times_ms=times_ms, is_latency=True
     )
     failed = outcomes.find_failures()

@@ -14,14 +14,14 @@ from msgspec.structs import replace
 
 from .election_times import ElectionTimes
 
-Files = dict[str, dict[str, ElectionTimes]]
+TimesByFile = dict[str, dict[str, ElectionTimes]]
 """Benchmarks by their file or folder, and then by their name, which may be ""."""
 
 _NUMBER = re.compile(r"[-_. ]?(\d{1,18})")
 _SAMPLE = "sample.json"
 
 
-def name_after_files(files: Files) -> Files:
+def name_after_files(files: TimesByFile) -> TimesByFile:
     """Distinguish one side's unnamed benchmarks by their paths.
 
     If all are runs of one benchmark, its name stays empty, so that it matches any single benchmark.

@@ -3,7 +3,7 @@
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.values.value_types import DURATION_MS_MAX
 from raftfast.scenarios.variations.shared_faults import without_fault
-from .events import Table, event_tables, is_repeated_crash
+from .events import EventTable, event_tables, is_repeated_crash
 from .stalls import MONTH_MS
 
 ASSUMED_CRASHES_PER_MONTH = 1.0
@@ -24,13 +24,13 @@ def _stated_crashes(cluster: Scenario) -> float:
     return per_month
 
 
-def plain_events(cluster: Scenario, per_month: float) -> list[Table]:
+def plain_events(cluster: Scenario, per_month: float) -> list[EventTable]:
     """Like `with_crashes`, for servers that come back well after the failover."""
     timeout_ms, _ = cluster.timeouts.scaled_ms
     return with_crashes(cluster, per_month, _DOWN_TIMEOUTS * timeout_ms)
 
 
-def with_crashes(cluster: Scenario, per_month: float, down_ms: float) -> list[Table]:
+def with_crashes(cluster: Scenario, per_month: float, down_ms: float) -> list[EventTable]:
     """Return a cluster's repeated events, among which the leader crashes at this rate.
 
     A crashed server stays down for `down_ms`, unless the events say when it comes back.

@@ -17,7 +17,7 @@ from raftfast.scenarios.values.value_types import DURATION_MS_MAX
 from .calm import calm_keys, quick_write_keys
 from .crashes import plain_events
 from .events import (
-    Table,
+    EventTable,
     event_name,
     event_names,
     event_tables,
@@ -27,7 +27,7 @@ from .events import (
     needs_event_run,
     with_lengths,
 )
-from .plain_run import PlainRun, Tally, not_measured
+from .plain_run import ElectionTally, PlainRun, not_measured
 from .precision import EXACT
 from .rate import QUIET_MONTHS, MonthlyRate
 from .stalls import (
@@ -73,7 +73,7 @@ class EventRun:
         self._is_needed = needs_event_run(events)
         self._unknown = [event for event in events if not _is_covered(event, is_short)]
 
-    def tally(self, size: int) -> Tally | None:
+    def tally(self, size: int) -> ElectionTally | None:
         """Return what the run has counted, or None if it is too short to correct the estimate.
 
         `size` is the judge's sample size. Raises UnmeasurableError if the run is too short, and
@@ -118,7 +118,7 @@ def _is_covered(event: Event, has_member_stalls: bool) -> bool:
     return has_member_stalls and bool(victims(event))
 
 
-def _harmful_tables(cluster: Scenario) -> list[Table]:
+def _harmful_tables(cluster: Scenario) -> list[EventTable]:
     """Leave out the transfers, and the occurrences that end well within the cluster's margin."""
     is_tcp = cluster.network.transport == "tcp"
     spare_ms = max(margin_ms(cluster) - round_trip_ms(cluster), 0)
@@ -134,7 +134,7 @@ def _harmful_tables(cluster: Scenario) -> list[Table]:
     return tables
 
 
-def _longer_occurrences(table: Table, event: Event, shortest_ms: float) -> list[Table]:
+def _longer_occurrences(table: EventTable, event: Event, shortest_ms: float) -> list[EventTable]:
     assert event.every_ms is not None and event.for_ms is not None
     rate = distribution_stall_rate(event.do, DAY_MS / event.every_ms, event.for_ms)
     per_day = rate.per_day(shortest_ms)

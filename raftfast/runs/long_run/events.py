@@ -17,7 +17,7 @@ from raftfast.scenarios.schema import EVENTS, STALLS, Event
 from raftfast.scenarios.values.distributions import fraction_above, median_ms
 from raftfast.scenarios.variations.shared_faults import without_fault
 
-Table = dict[str, Any]
+EventTable = dict[str, Any]
 """An event as a scenario file states it."""
 
 _UNSURVIVABLE_TIMEOUTS = 3
@@ -139,7 +139,7 @@ def survivable(scenario: Scenario, longest_timeout_ms: float) -> Scenario:
     return without_events(without_fault(scenario), events) if events else scenario
 
 
-def event_tables(scenario: Scenario) -> Iterator[tuple[Table, Event]]:
+def event_tables(scenario: Scenario) -> Iterator[tuple[EventTable, Event]]:
     """Pair each event with its table, whose file names are valid in the working directory."""
     tables = scenario.value(EVENTS)
     if names_file(EVENTS, tables):  # A distribution of lengths can come from a file of samples.
@@ -150,7 +150,9 @@ def event_tables(scenario: Scenario) -> Iterator[tuple[Table, Event]]:
     return zip(tables, scenario.scenario.event, strict=True)
 
 
-def running_events(scenario: Scenario, *, omits_stalls: bool = False) -> list[tuple[Table, Event]]:
+def running_events(
+    scenario: Scenario, *, omits_stalls: bool = False
+) -> list[tuple[EventTable, Event]]:
     """Return the events that belong to a running cluster, with their tables."""
     events = scenario.scenario.event
     kept = [event for event in events if event.every_ms is not None]
@@ -167,7 +169,7 @@ def without_events(cluster: Scenario, omitted: Sequence[Event]) -> Scenario:
     return cluster.replace(**{EVENTS: tables})
 
 
-def with_lengths(table: Table, event: Event) -> Table:
+def with_lengths(table: EventTable, event: Event) -> EventTable:
     """Replace the name of a file of lengths by its contents, so that the file is not needed."""
     if names_file(key="", value=table.get("for_ms")):
         return {**table, "for_ms": event.for_ms}

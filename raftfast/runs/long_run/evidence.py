@@ -27,7 +27,7 @@ class Effort(IntEnum):
     FAILOVERS = 8  # Like PRECISE, but the rate omits the elections from loss and delays.
 
 
-class Reason(StrEnum):
+class FlawReason(StrEnum):
     """Why a cluster has no figures."""
 
     NO_LEADER = "no leader"  # The cluster keeps no leader, even without faults.
@@ -37,7 +37,7 @@ class Reason(StrEnum):
 
 
 class Flaw(NamedTuple):
-    reason: Reason
+    reason: FlawReason
     text: str
 
 
@@ -56,25 +56,25 @@ class Evidence(Struct, frozen=True):
     flaw: Flaw | None = None
 
     @classmethod
-    def of_flaw(cls, reason: Reason, text: str) -> Evidence:
+    def of_flaw(cls, reason: FlawReason, text: str) -> Evidence:
         return cls(_UNKNOWN_RATE, flaw=Flaw(reason, text))
 
     @classmethod
     def of_error(cls, error: RaftfastError) -> Evidence:
         if isinstance(error, NoLeaderError):
-            return cls.of_flaw(Reason.NO_LEADER, str(error))
+            return cls.of_flaw(FlawReason.NO_LEADER, str(error))
         if isinstance(error, UnmeasurableError):
-            return cls.of_flaw(Reason.UNMEASURABLE, str(error))
-        return cls.of_flaw(Reason.FAILED, str(error))
+            return cls.of_flaw(FlawReason.UNMEASURABLE, str(error))
+        return cls.of_flaw(FlawReason.FAILED, str(error))
 
     @property
-    def reason(self) -> Reason | None:
+    def reason(self) -> FlawReason | None:
         return self.flaw.reason if self.flaw else None
 
     @property
     def error(self) -> str:
         """The reason why the cluster could not be simulated, or "" if it could."""
-        if self.flaw is None or self.flaw.reason in (Reason.NO_LEADER, Reason.DEPOSED):
+        if self.flaw is None or self.flaw.reason in (FlawReason.NO_LEADER, FlawReason.DEPOSED):
             return ""
         return self.flaw.text
 
@@ -95,7 +95,7 @@ class Evidence(Struct, frozen=True):
         """Return this evidence, or raise its flaw as an error."""
         if self.flaw is None:
             return self
-        errors = {Reason.NO_LEADER: NoLeaderError, Reason.UNMEASURABLE: UnmeasurableError}
+        errors = {FlawReason.NO_LEADER: NoLeaderError, FlawReason.UNMEASURABLE: UnmeasurableError}
         raise errors.get(self.flaw.reason, RunError)(self.flaw.text)
 
     @property

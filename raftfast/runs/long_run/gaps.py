@@ -29,10 +29,10 @@ from raftfast.scenarios.values.distributions import Distribution
 from .player import Episodes
 from .silences import Stream
 from .stalls import StallRate
-from .voids import Direction, Grid, Transport, Voids, link_voids, slow_steps
+from .voids import DelayGrid, Direction, Transport, Voids, link_voids, slow_steps
 
 REQUESTS, RESPONSES, STEP = "held requests", "held responses", "slow step"
-HEARTBEATS_MAX = 2000
+GAP_HEARTBEATS_MAX = 2000
 """The voids take time and memory in proportion to the square of the heartbeats in a gap."""
 _NEGLIGIBLE_PER_MONTH = 0.003
 _LONGEST_TIMEOUTS = 2  # Longer gaps are shortened to this many of the longest timeouts.
@@ -114,8 +114,8 @@ def find_gaps(cluster: Scenario, calm: Scenario) -> list[GapRate]:
     """Return a cluster's gaps that are long enough to matter to its `calm` copy, and not rare."""
     config = engine_config(cluster)
     heartbeat_ms = config.heartbeat_ns / NS_PER_MS
-    longest_ms = min(longest_gap_ms(calm, config), HEARTBEATS_MAX * heartbeat_ms)
-    grid = Grid.up_to(longest_ms, heartbeat_ms)
+    longest_ms = min(longest_gap_ms(calm, config), GAP_HEARTBEATS_MAX * heartbeat_ms)
+    grid = DelayGrid.up_to(longest_ms, heartbeat_ms)
     transport = _transport(cluster, config)
     timeout_ms = shortest_used_ms(calm) - config.tick_ns / NS_PER_MS
     if is_margin_sampled(calm):
@@ -174,7 +174,7 @@ def _links_by_leader(cluster: Scenario) -> dict[int, list[tuple[Direction, Direc
 
 
 def _link_gaps(
-    grid: Grid,
+    grid: DelayGrid,
     config: EngineConfig,
     voids: Sequence[Voids],
     leader: int,
@@ -218,7 +218,7 @@ def _of_any(voids: Sequence[Floats], links: int) -> Floats:
     return sums[-1]
 
 
-def _failed_checks(grid: Grid, void: Floats, window_ms: float) -> Floats:
+def _failed_checks(grid: DelayGrid, void: Floats, window_ms: float) -> Floats:
     """Return the rates of gaps as a leader sees them that checks its window before each heartbeat.
 
     Only the number of failed checks in a row matters. A forced gap has n of them if it exceeds the
@@ -237,7 +237,13 @@ def _by_link(voids: Sequence[Floats]) -> Floats:
 
 
 def _rates(
-    do: str, leader: int, grid: Grid, per_ms: Floats, harmless_ms: float, voids: Floats, links: int
+    do: str,
+    leader: int,
+    grid: DelayGrid,
+    per_ms: Floats,
+    harmless_ms: float,
+    voids: Floats,
+    links: int,
 ) -> Iterator[GapRate]:
     """Yield the gaps from `harmless_ms` on, unless even these are negligible."""
     lengths_ms = grid.cell_ms * np.arange(1, grid.cells + 1)

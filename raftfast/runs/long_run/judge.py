@@ -31,9 +31,9 @@ from .evidence import LEADERLESS_MAX, Effort, Evidence
 from .expectation import Expectation
 from .last_group import last_group_metrics
 from .limit import NEEDLESS_MAX
-from .network import Network
+from .network import NetworkHazards
 from .player import HEARTBEATS_MAX, Player, episodes
-from .precision import EXACT, ROUGH
+from .precision import EXACT, ROUGH_SIZE
 from .rate import NO_ELECTIONS, MonthlyRate
 from .self_ending import SelfEnding, find_self_ending
 from .stalls import StallRate, scenario_stall_rates
@@ -124,7 +124,7 @@ class ClusterJudge:
 
         times_failovers = effort not in _ONLY_RATE
         if not times_failovers:
-            size = min(size, ROUGH)
+            size = min(size, ROUGH_SIZE)
         rate = self._estimate(size)
         leaderless = 0.0
         if self._screens_leaders and has_spare_voter(self.cluster):
@@ -170,8 +170,10 @@ class ClusterJudge:
         return self._self_ending.settled if self._self_ending else self.cluster
 
     @cached_property
-    def _network(self) -> Network:
-        return Network(self._settled_cluster, self._crashes, counts=self._precision.counts_network)
+    def _network(self) -> NetworkHazards:
+        return NetworkHazards(
+            self._settled_cluster, self._crashes, counts=self._precision.counts_network
+        )
 
     @cached_property
     def _trials(self) -> LongTrials:

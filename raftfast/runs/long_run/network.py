@@ -23,9 +23,9 @@ from raftfast.scenarios.values.distributions import (
 )
 from .calm import calm_keys, quick_write_keys
 from .crashes import plain_events
-from .gaps import HEARTBEATS_MAX, GapRate, find_gaps, longest_gap_ms
+from .gaps import GAP_HEARTBEATS_MAX, GapRate, find_gaps, longest_gap_ms
 from .hazards import LOSS, SPIKES, all_latencies, highest_loss, network_may_depose
-from .plain_run import PlainRun, Tally, not_measured
+from .plain_run import ElectionTally, PlainRun, not_measured
 from .player import Player
 from .precision import EXACT, Precision
 from .rate import MonthlyRate
@@ -43,7 +43,7 @@ _UNEVEN_TRIALS = 8  # With uneven loss, a trial's first leader decides its rate.
 _HARMFUL_FACTOR = 1.1
 
 
-class Network:
+class NetworkHazards:
     """The loss and the delays of one cluster.
 
     Attributes:
@@ -118,7 +118,7 @@ class Network:
             high=min(estimate.high + estimated * (_UNCERTAINTY - 1), estimate.high * _UNCERTAINTY),
         )
 
-    def tally(self, size: int) -> Tally | None:
+    def tally(self, size: int) -> ElectionTally | None:
         """Return the plain run, unless there is none or it is too short to correct the estimate."""
         if not (self.needs_run or self._may_mislead):
             return None
@@ -165,7 +165,7 @@ def _calm_copy(cluster: Scenario) -> Scenario:
 
 def _is_beyond_formula(cluster: Scenario, longest_gap_ms: float) -> bool:
     heartbeat_ms = cluster.timeouts.heartbeat_ms
-    if longest_gap_ms > 2 * HEARTBEATS_MAX * heartbeat_ms:
+    if longest_gap_ms > 2 * GAP_HEARTBEATS_MAX * heartbeat_ms:
         return True
     process_ms = cluster.node.process_ms
     if cluster.cluster.nodes * _mean_ms(process_ms) > _LOAD_MAX * heartbeat_ms:

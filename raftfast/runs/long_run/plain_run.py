@@ -106,7 +106,7 @@ def work_budget(trials: SteadyTrials) -> float:
     return _WORK / divisor / trials.event_weight
 
 
-class Tally(NamedTuple):
+class ElectionTally(NamedTuple):
     """The trials of a plain run, which are all equally long."""
 
     outcomes: list[SteadyOutcome]
@@ -164,9 +164,9 @@ class PlainRun:
         self._budget = work_budget(self._trials)
         work = work_per_month(cluster, self._trials.config, self._trials.event_cost)
         self.affordable_months = min(self._budget / work, _TRIALS_MAX * MONTHS)
-        self._tallies: dict[tuple[float, int, int], Tally] = {}
+        self._tallies: dict[tuple[float, int, int], ElectionTally] = {}
 
-    def tally(self, months: float, size: int, trials_min: int = 1) -> Tally:
+    def tally(self, months: float, size: int, trials_min: int = 1) -> ElectionTally:
         """Simulate up to this time, or less if that is too costly or has enough elections.
 
         `size` is the number of crashes in a sample of the estimate that is about as precise.
@@ -178,16 +178,16 @@ class PlainRun:
             self._tallies[arguments] = self._simulate(*arguments)
         return self._tallies[arguments]
 
-    def _simulate(self, months: float, count: int, wanted_elections: int) -> Tally:
+    def _simulate(self, months: float, count: int, wanted_elections: int) -> ElectionTally:
         events_max = self._trials.simulated_events + _OVERRUN_MAX * self._budget
-        tally = Tally([], 0.0)
+        tally = ElectionTally([], 0.0)
         for fraction in _FIRST_FRACTIONS:
             events_before = self._trials.simulated_events
             try:
                 outcome = self._play(0, fraction * months / count)
             except RunError:  # The trial has reached a limit of the simulator.
                 return tally
-            tally = Tally([outcome], fraction * months / count)
+            tally = ElectionTally([outcome], fraction * months / count)
             events = self._trials.simulated_events - events_before
             is_too_costly = fraction < 1 and events_before + _GROWTH * events > events_max
             if tally.elections >= wanted_elections or is_too_costly:

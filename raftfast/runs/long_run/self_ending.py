@@ -19,9 +19,9 @@ from raftfast.scenarios.diagnostics.running_cluster import (
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import LINKS, SERVERS
 from .hazards import network_may_depose
-from .network import Network
+from .network import NetworkHazards
 from .plain_run import SteadyOutcome, SteadyTrials, work_budget
-from .precision import DEFAULT, QUICK, ROUGH, Precision
+from .precision import DEFAULT, QUICK, ROUGH_SIZE, Precision
 from .rate import MonthlyRate
 from .stalls import MONTH_MS, steady
 
@@ -68,7 +68,7 @@ def find_self_ending(cluster: Scenario, crashes_per_month: float) -> SelfEnding 
         return None
     if may_escape_loss(cluster):
         return _lossy_leaders(cluster)
-    per_month = _network_rate(cluster, crashes_per_month, DEFAULT, ROUGH).from_network
+    per_month = _network_rate(cluster, crashes_per_month, DEFAULT, ROUGH_SIZE).from_network
     if not per_month:
         return None
     quick = _quick_follower(cluster, crashes_per_month, per_month)
@@ -89,7 +89,10 @@ def _quick_follower(cluster: Scenario, crashes: float, per_month: float) -> Self
     if lasting_per_month <= _DOMINANT_FACTOR * _follower_rate(cluster, ranges_ms[second]):
         return None  # The second server would depose the quickest one in turn.
     settled = _settled(cluster, quickest)
-    if per_month <= _UNCERTAINTY * _network_rate(settled, crashes, DEFAULT, ROUGH).from_network:
+    if (
+        per_month
+        <= _UNCERTAINTY * _network_rate(settled, crashes, DEFAULT, ROUGH_SIZE).from_network
+    ):
         return None  # The voters protect their leader from a single follower.
     # This server also wins the election after another leader's crash, which ends the cause early.
     return SelfEnding(settled, lasting_per_month / 2, per_return=1.0)
@@ -105,7 +108,7 @@ def _follower_rate(cluster: Scenario, range_ms: tuple[float, float]) -> float:
 def _network_rate(
     cluster: Scenario, crashes_per_month: float, precision: Precision, size: int
 ) -> MonthlyRate:
-    network = Network(cluster, crashes_per_month)
+    network = NetworkHazards(cluster, crashes_per_month)
     return network.rate(network.trials([], precision).rate(size), size)
 
 

@@ -30,7 +30,7 @@ _SECOND_LOSSES = 4  # The loss of any of this many packets makes TCP wait for it
 _SLOW_TRIPS = 0.1  # The sampled silences stand for all round trips but this slowest fraction.
 
 
-class Grid(NamedTuple):
+class DelayGrid(NamedTuple):
     """The cells up to the longest gap that matters. Longer delays fall into a last cell."""
 
     heartbeat_ms: float
@@ -38,7 +38,7 @@ class Grid(NamedTuple):
     cells: int
 
     @classmethod
-    def up_to(cls, longest_ms: float, heartbeat_ms: float) -> Grid:
+    def up_to(cls, longest_ms: float, heartbeat_ms: float) -> DelayGrid:
         heartbeats = math.ceil(longest_ms / heartbeat_ms)
         phases = min(max(_CELLS // heartbeats, 1), _PHASES_MAX)
         return cls(heartbeat_ms, phases, phases * heartbeats)
@@ -70,7 +70,7 @@ class Voids(NamedTuple):
 
 
 @lru_cache(maxsize=64)  # A point of a sweep is measured in several stages.
-def link_voids(grid: Grid, transport: Transport, out: Direction, back: Direction) -> Voids:
+def link_voids(grid: DelayGrid, transport: Transport, out: Direction, back: Direction) -> Voids:
     """Return the voids of a leader's link, whose responses need both directions."""
     request, held_out = _one_way(grid, transport, out)
     response, held_back = _one_way(grid, transport, back)
@@ -82,7 +82,7 @@ def link_voids(grid: Grid, transport: Transport, out: Direction, back: Direction
     )
 
 
-def slow_steps(grid: Grid, process_ms: Distribution, steps: int) -> Floats:
+def slow_steps(grid: DelayGrid, process_ms: Distribution, steps: int) -> Floats:
     """Return the probability that some steps together take at least 1, 2, ... cells."""
     step = _delay(grid, process_ms)
     total = step
@@ -92,7 +92,7 @@ def slow_steps(grid: Grid, process_ms: Distribution, steps: int) -> Floats:
 
 
 @lru_cache(maxsize=64)
-def _one_way(grid: Grid, transport: Transport, direction: Direction) -> tuple[Floats, Floats]:
+def _one_way(grid: DelayGrid, transport: Transport, direction: Direction) -> tuple[Floats, Floats]:
     """Return a message's delay, and the void that older messages add by holding up the link."""
     latency_ms, loss = direction
     sent = _delay(grid, latency_ms)
@@ -112,14 +112,14 @@ def _one_way(grid: Grid, transport: Transport, direction: Direction) -> tuple[Fl
 
 
 @lru_cache(maxsize=16)
-def _busy(grid: Grid, process_ms: Distribution | None) -> Floats:
+def _busy(grid: DelayGrid, process_ms: Distribution | None) -> Floats:
     """Return the void of a follower that does not respond, because it is still processing."""
     if process_ms is None:
         return np.zeros((grid.cells + 1, 1))
     return _void(grid, _delay(grid, process_ms), is_ordered=True) + _overhang(grid, process_ms)
 
 
-def _delay(grid: Grid, time_ms: Distribution, factor: int = 1, plus_ms: float = 0) -> Floats:
+def _delay(grid: DelayGrid, time_ms: Distribution, factor: int = 1, plus_ms: float = 0) -> Floats:
     """Return the delay of `factor` times a distribution, plus a constant.
 
     Each value is divided between its two nearest cells, so that even a small jitter counts. The
@@ -140,7 +140,7 @@ def _added(first: Floats, second: Floats) -> Floats:
     return np.append(total[:last], total[last:].sum())
 
 
-def _void(grid: Grid, delay: Floats, is_ordered: bool) -> Floats:
+def _void(grid: DelayGrid, delay: Floats, is_ordered: bool) -> Floats:
     # `ages` has a column for each phase, with the age of each heartbeat when the void begins. A
     # heartbeat with a negative age has not been sent yet.
     ages = np.arange(grid.cells - 1, -grid.cells - 1, -1).reshape(-1, grid.phases)
@@ -156,7 +156,7 @@ def _void(grid: Grid, delay: Floats, is_ordered: bool) -> Floats:
     return np.asarray((are_earlier_gone * after_end).sum(axis=1))
 
 
-def _overhang(grid: Grid, time_ms: Distribution) -> Floats:
+def _overhang(grid: DelayGrid, time_ms: Distribution) -> Floats:
     """Return the void that an ordered link owes to heartbeats that are older than the grid."""
     near_ms = grid.cell_ms * np.arange(grid.cells, 2 * grid.cells + 1)
     times_ms = np.append(near_ms, np.geomspace(near_ms[-1], MS_MAX, _FAR_STEPS))
@@ -164,7 +164,7 @@ def _overhang(grid: Grid, time_ms: Distribution) -> Floats:
     return excess_ms[: grid.cells + 1, None] / grid.heartbeat_ms
 
 
-def _backoff_silences(grid: Grid, stream: Stream, loss: float) -> Floats:
+def _backoff_silences(grid: DelayGrid, stream: Stream, loss: float) -> Floats:
     """Return how many silences of each length begin in a cell, as retransmissions fail in turn."""
     silences = np.zeros(2 * grid.cells + 2)
     wait_ms = _RETRANSMIT_MIN_MS + stream.round_trip_ns / NS_PER_MS
@@ -183,7 +183,7 @@ def _backoff_silences(grid: Grid, stream: Stream, loss: float) -> Floats:
     return silences
 
 
-def _thin_silences(grid: Grid, stream: Stream, loss: float, wait: Floats) -> Floats:
+def _thin_silences(grid: DelayGrid, stream: Stream, loss: float, wait: Floats) -> Floats:
     """Like `_backoff_silences`, for a thin connection whose timer has this first `wait`."""
     lengths_ns, per_ns = sampled_silences(stream, loss)
     cell_ns = grid.cell_ms * NS_PER_MS

@@ -67,7 +67,7 @@ class Arrow:
 
 
 @dataclass(frozen=True)
-class Caption:
+class TimelineCaption:
     """A description of a fault or of the outcome of a term."""
 
     at_ms: float
@@ -90,7 +90,7 @@ class Timeline:
     troubles: Sequence[Stretch]
     timers: Sequence[RunningTimer]
     messages: Sequence[Arrow]
-    captions: Sequence[Caption]
+    captions: Sequence[TimelineCaption]
 
 
 def timeline(transcript: Transcript) -> Timeline:
@@ -105,9 +105,10 @@ def timeline(transcript: Transcript) -> Timeline:
     earlier_ms = [campaign.at_ms for campaign in campaigns_in(shown) if campaign.at_ms <= failed_ms]
     from_ms = max(earlier_ms, default=failed_ms)
     captions = [
-        Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
+        TimelineCaption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term))
+        for term in shown
     ]
-    captions += [Caption(at_ms, "", text) for at_ms, text in faults(transcript.events)]
+    captions += [TimelineCaption(at_ms, "", text) for at_ms, text in faults(transcript.events)]
     # After a failure, a server that still believes it is the leader has not led throughout.
     leader = None
     if transcript.final_leader and not failed_ms:

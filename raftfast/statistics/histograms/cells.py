@@ -11,14 +11,14 @@ from raftfast._util.type_aliases import Bools, Ints
 _INDEX_BITS = 16
 
 
-class Cells(NamedTuple):
+class WantedCells(NamedTuple):
     """A value v is wanted if `is_wanted[v >> shift]`. The last cell stands for all larger ones."""
 
     is_wanted: Bools
     shift: int
 
     @classmethod
-    def around(cls, ranges: Ints, largest: int) -> Cells:
+    def around(cls, ranges: Ints, largest: int) -> WantedCells:
         """Return cells that cover each row (low, high), and tell apart values up to `largest`."""
         shift = max(0, largest.bit_length() - _INDEX_BITS)
         is_wanted = np.zeros((largest >> shift) + 2, dtype=np.bool_)

@@ -12,11 +12,11 @@ from raftfast._util.type_aliases import Ints
 from raftfast.core.constants import EXACT_END
 from raftfast.statistics.columns import COLUMNS, Columns, smallest
 from raftfast.statistics.intervals import PERCENTILES
-from .cells import Cells
+from .cells import WantedCells
 
 BARS = 8
 """The number of bars in the report's histogram."""
-TAIL = 0.999
+EXACT_FROM_QUANTILE = 0.999
 """The values beyond this quantile are always exact, or each far quantile would need a pass."""
 
 _FIRST_FRACTION = 1 / 50
@@ -50,7 +50,7 @@ class ReportedValues:
         self._all: Columns | None = None
         self._lock = threading.Lock()
         self._chunks: dict[int, _Chunk] = {}
-        self._cells: dict[int, Cells] | None = None
+        self._cells: dict[int, WantedCells] | None = None
         self._copies = set(range(len(COLUMNS)))  # the columns that have always equalled column 0
 
     def add(self, first: int, block: Ints, bounds: Sequence[Any], _: object = None) -> None:
@@ -121,7 +121,7 @@ class ReportedValues:
                 yield from (part[column] for part in parts if column in part)
 
 
-def _cells_for(ordered: Values, *, has_bars: bool) -> Cells | None:
+def _cells_for(ordered: Values, *, has_bars: bool) -> WantedCells | None:
     """Return the cells in which a larger sample has its ends, its quantiles and its bars' edges."""
     ordered = ordered[ordered.searchsorted(ordered.dtype.type(0)) :]  # Missing values are -1.
     size = ordered.size
@@ -134,13 +134,13 @@ def _cells_for(ordered: Values, *, has_bars: bool) -> Cells | None:
         return np.array(ordered[ranks.astype(int)], dtype=np.float64)
 
     ranges = [around(level) for level in PERCENTILES.values()]
-    ranges += [np.array([0, ordered[0]]), np.array([around(TAIL)[0], 2**61])]
+    ranges += [np.array([0, ordered[0]]), np.array([around(EXACT_FROM_QUANTILE)[0], 2**61])]
     if has_bars:  # These lines follow `summary.histogram_edges`.
         # The minimum can still fall by about as much as the smallest values differ.
         lowest = np.array([max(0, 2.0 * ordered[0] - ordered[30]), ordered[0]])
-        end = np.minimum(around(TAIL), 11 * around(0.9) - 10 * around(0.5)[::-1])
+        end = np.minimum(around(EXACT_FROM_QUANTILE), 11 * around(0.9) - 10 * around(0.5)[::-1])
         if ordered[-1] - lowest[1] <= 1.5 * (end[1] - lowest[0]):
             return None  # The edges may depend on the maximum, which cannot be predicted.
         ranges += list(np.linspace(lowest, end, BARS)[1:])
     widened = np.array(ranges) * [1 - _BIN_MARGIN, 1 + _BIN_MARGIN]
-    return Cells.around(widened.astype(np.int64), int(1.1 * around(TAIL)[1]))
+    return WantedCells.around(widened.astype(np.int64), int(1.1 * around(EXACT_FROM_QUANTILE)[1]))

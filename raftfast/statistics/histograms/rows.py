@@ -7,11 +7,11 @@ from raftfast.statistics.uncensored import ENDS
 
 METRICS = summary.METRICS
 
-PERCENTILES = {**intervals.PERCENTILES, "p99.99": 0.9999}
+STORED_PERCENTILES = {**intervals.PERCENTILES, "p99.99": 0.9999}
 """The quantiles that a point reports for every metric. Unlike a run, a point also reports p99.99,
 because a point may have many more trials."""
 
-STATISTICS = ("count", "mean", "sd", "min", *PERCENTILES, "max", "restricted_mean")
+STATISTICS = ("count", "mean", "sd", "min", *STORED_PERCENTILES, "max", "restricted_mean")
 """The statistics of each metric. Each has one column in a row, such as "election_ms.p99"."""
 
 SAMPLE_SIZES = frozenset(f"{metric}.count" for metric in METRICS)
@@ -20,7 +20,7 @@ SAMPLE_SIZES = frozenset(f"{metric}.count" for metric in METRICS)
 RESTRICTED_MEAN = STATISTICS.index("restricted_mean")
 """The position of the restricted mean among a metric's statistics."""
 
-RATES = (*summary.RATES, "availability")
+STORED_RATES = (*summary.RATES, "availability")
 """The names of the rates. Each rate has three columns in a row: its value, such as
 "rate.multi_term", and both ends of its interval."""
 
@@ -31,7 +31,7 @@ COUNTS = ("trials", "censored", "violations", "digest")
 def statistics(metrics: Sequence[str] = METRICS) -> list[str]:
     suffixes = (*STATISTICS, *ENDS)
     names = [f"{metric}.{suffix}" for metric in metrics for suffix in suffixes]
-    for rate in RATES:
+    for rate in STORED_RATES:
         names += [f"rate.{rate}", f"rate.{rate}.low", f"rate.{rate}.high"]
     return names
 

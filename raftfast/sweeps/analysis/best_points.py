@@ -26,7 +26,7 @@ from raftfast.sweeps.storage.point_table import NAME, ROUGH
 from .bins import Bins, is_sampled
 from .decision.configurations import ENVIRONMENT
 from .ranking import RECOMMENDED, BestPoints, Group, PointRow, lower_bound_key, whole_range_key
-from .ranking_query import ROWS_MAX, Query
+from .ranking_query import POINT_ROWS_MAX, Query
 from .readings import default_metric
 from .regions import best_bins, safest
 from .selection import default_sort_column, inapplicable_mask, numeric_column
@@ -322,8 +322,8 @@ def _groups(
     bins_by_key = {key: Bins.of(values, bins_max) for key, values in zip(per, columns, strict=True)}
     group_of_place, first_places = _number_groups(list(bins_by_key.values()))
     group_count = first_places.size
-    if group_count > ROWS_MAX:
-        problem = f"has {group_count:,} combinations; at most {ROWS_MAX:,} can be shown"
+    if group_count > POINT_ROWS_MAX:
+        problem = f"has {group_count:,} combinations; at most {POINT_ROWS_MAX:,} can be shown"
         raise Origin("per").wrong(",".join(per), problem)
 
     def split_by_group(places: Ints) -> list[Ints]:

@@ -15,7 +15,7 @@ from .decision.cells import Cells, State, is_from_stalls
 from .decision.current import kept_values
 from .decision.problems import ConfigurationProblems
 from .decision.safeguards import Safeguards
-from .readings import Grid, Question, read_grid, read_results
+from .readings import PointGrid, Question, read_grid, read_results
 from .recommendation import Unchecked
 from .verification.clusters import distinct_clusters, has_leader_stalls
 from .verification.dominance import Dominance
@@ -98,7 +98,7 @@ def _safeguards(spec: Spec, setup: Setup, faults: Faults | None) -> Safeguards:
     return Safeguards(spec, configurations, setup.question.conditions, keeps_margins=keeps_margins)
 
 
-def _limits_leases(spec: Spec, question: Question, grid: Grid) -> Bools:
+def _limits_leases(spec: Spec, question: Question, grid: PointGrid) -> Bools:
     """Return whether each condition has clients with leases, unless the user asks about those."""
     is_asked = any("lease" in column for column in question.columns)
     tables = (spec.table("clients", point) for point in grid.points.max(axis=0).tolist())

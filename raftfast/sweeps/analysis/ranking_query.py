@@ -15,7 +15,7 @@ from .selection import default_sort_column, swept_key
 
 # These limits are conventions, which keep a table small enough to read or to print.
 _DEFAULT_COUNT = 10
-ROWS_MAX = 10_000
+POINT_ROWS_MAX = 10_000
 
 
 class Query:
@@ -106,5 +106,5 @@ def _frontier_conditions(result: SweepColumns, query: Query) -> list[str]:
 
 def _default_count(per: Sequence[str], frontier: str | None) -> int:
     if frontier:
-        return ROWS_MAX
+        return POINT_ROWS_MAX
     return 1 if per else _DEFAULT_COUNT

@@ -77,7 +77,7 @@ class Question:
         self.censored_max = 1.0 if asks_about_censored else CENSORED_MAX
 
 
-class Grid(NamedTuple):
+class PointGrid(NamedTuple):
     """The points under consideration: a row for each configuration, a column for each condition.
 
     Attributes:
@@ -118,7 +118,7 @@ class Readings(NamedTuple):
     floors_ms: Floats
 
 
-def read_grid(result: SweepColumns, question: Question, among: Ints | None = None) -> Grid:
+def read_grid(result: SweepColumns, question: Question, among: Ints | None = None) -> PointGrid:
     """Arrange the points that meet the filters, and that are `among` those of a group.
 
     Raises NoSettingsError if none is usable.
@@ -205,7 +205,7 @@ def _conditions(result: SweepColumns, over: Sequence[str] | None) -> list[str]:
 
 def _usable_grid(
     result: SweepColumns, question: Question, points: Ints, strays: Sequence[int]
-) -> Grid:
+) -> PointGrid:
     """Leave out the conditions in which no configuration ever elected a leader."""
     cells = Cells(result, points, question.censored_max)
     states = cells.states(question.by)
@@ -223,7 +223,7 @@ def _usable_grid(
     # A violation counts even in a condition that is left out.
     is_safe = (cells.of(result["violations"], missing=0) == 0).all(axis=1)
     has_usable_point = (points[:, is_usable] != ABSENT).any(axis=1)
-    return Grid(
+    return PointGrid(
         points=points[np.ix_(has_usable_point, is_usable)],
         strays=strays,
         is_safe=is_safe[has_usable_point],

@@ -14,7 +14,7 @@ from .conclusion import conclude
 from .listed_rows import ROWS_MAX, ROWS_ON_TERMINAL, SimilarRows, listed_rows
 from .next_sweep import explained_rejection
 from .recommendation import SweepRecommendation
-from .verification.questions import Request
+from .verification.questions import RowRequest
 from .verification.search import Search
 from .verification.setup import Setup
 
@@ -43,8 +43,8 @@ def with_shown_rows(result: SweepColumns, search: Search, shown: Shown) -> Sweep
     setup = search.known.setup
     if shown.is_explained and len(setup.grid.points) == 1:  # Such a report recommends nothing.
         return conclude(result, search, search.describe_only_row(_effort(setup, [0])))
-    requested: list[Request] = []
-    tables: dict[int, list[Request]] = {}  # by the best row
+    requested: list[RowRequest] = []
+    tables: dict[int, list[RowRequest]] = {}  # by the best row
     while True:
         found = conclude(result, search, search.decide(requested))
         if shown.is_explained:
@@ -62,32 +62,32 @@ def with_shown_rows(result: SweepColumns, search: Search, shown: Shown) -> Sweep
         requested += further
 
 
-def _best_rows(setup: Setup, found: SweepRecommendation, count: int | None) -> list[Request]:
+def _best_rows(setup: Setup, found: SweepRecommendation, count: int | None) -> list[RowRequest]:
     decision = found.decision
     rows = decision.order[: decision.qualifies.sum()][:count].tolist()
     # Without rough points, the sweep has no column that could mark rough figures.
     effort = _effort(setup, rows) if found.result.table.flagged else Effort.PRECISE
-    return [Request(row, effort) for row in rows]
+    return [RowRequest(row, effort) for row in rows]
 
 
-def _named_rows(found: SweepRecommendation) -> list[Request]:
+def _named_rows(found: SweepRecommendation) -> list[RowRequest]:
     """Return the rows that the sentences of a report name."""
     decision = found.decision
     first = int(decision.order[0])
     has_other_current = found.winner is not None and found.current not in (None, first)
     is_quoted = found.winner is None or has_other_current
-    requests = [Request(first, counts_rate=True, is_quoted=is_quoted)]
+    requests = [RowRequest(first, counts_rate=True, is_quoted=is_quoted)]
     if has_other_current and found.current is not None:
-        requests.append(Request(found.current, counts_rate=True, is_quoted=True))
+        requests.append(RowRequest(found.current, counts_rate=True, is_quoted=True))
     if rejected := explained_rejection(found):
-        requests.append(Request(rejected.row, counts_rate=True))
+        requests.append(RowRequest(rejected.row, counts_rate=True))
     others = [*decision.tied[:_TIES_NAMED], decision.best_clear_pass, found.current]
     if decision.borderline_fail:
         others.append(decision.borderline_fail.configuration)
-    return requests + [Request(row) for row in others if row is not None]
+    return requests + [RowRequest(row) for row in others if row is not None]
 
 
-def _table(setup: Setup, found: SweepRecommendation, count: int | None) -> list[Request]:
+def _table(setup: Setup, found: SweepRecommendation, count: int | None) -> list[RowRequest]:
     """Return the rows of an HTML report, beginning with the fewer rows of a terminal."""
     if count is None:
         on_terminal, on_page = _default_rows(setup, found)
@@ -96,7 +96,9 @@ def _table(setup: Setup, found: SweepRecommendation, count: int | None) -> list[
         on_terminal = on_page[:ROWS_ON_TERMINAL]
     page_effort = _effort(setup, on_page)
     terminal_effort = _effort(setup, on_terminal)
-    return [Request(row, terminal_effort if row in on_terminal else page_effort) for row in on_page]
+    return [
+        RowRequest(row, terminal_effort if row in on_terminal else page_effort) for row in on_page
+    ]
 
 
 def _default_rows(setup: Setup, found: SweepRecommendation) -> tuple[list[int], list[int]]:

@@ -9,7 +9,7 @@ from raftfast.scenarios.schema import check_value
 from raftfast.scenarios.simulated import Simulated
 from raftfast.statistics.metric import single_metric
 from raftfast.statistics.uncensored import WITH_INTERVAL
-lazy from raftfast.statistics.histograms.rows import METRICS, RATES
+lazy from raftfast.statistics.histograms.rows import METRICS, STORED_RATES
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -90,4 +90,4 @@ class Adaptive:
 
 def metrics() -> list[str]:
     named = [f"{metric}.{statistic}" for metric in METRICS for statistic in WITH_INTERVAL]
-    return named + [f"rate.{name}" for name in RATES]
+    return named + [f"rate.{name}" for name in STORED_RATES]

@@ -11,7 +11,7 @@ import raftfast
 from raftfast.comparisons.elections import further_columns
 from raftfast.comparisons.failovers import Failover
 from raftfast.readers.method import INCIDENTS, LATER_TIMES, Method
-from raftfast.statistics.breaches import Limit, mean_p_value
+from raftfast.statistics.breaches import RelativeLimit, mean_p_value
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.summary import Ordered
 from tests.benchmarks.check.test_benchmark_runs import folder, said
@@ -28,7 +28,7 @@ def test_pooled_moments_equal_the_moments_of_the_joined_samples():
 
 def test_a_single_event_is_judged_by_the_variance_of_the_sample():
     one_event = Ordered(np.array([0.0] * 99 + [1.0]))
-    limit = Limit(0.05, is_upper=False)
+    limit = RelativeLimit(0.05, is_upper=False)
     p = mean_p_value(one_event, None, limit, event=1.0)
     assert p == mean_p_value(one_event, None, limit, event=1000.0)
 

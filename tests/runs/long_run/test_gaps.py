@@ -11,14 +11,14 @@ import raftfast
 from raftfast import Scenario
 from raftfast.core import constants as c
 from raftfast.runs.long_run.causes import find_causes
-from raftfast.runs.long_run.evidence import Effort, Reason
+from raftfast.runs.long_run.evidence import Effort, FlawReason
 from raftfast.runs.long_run.gaps import REQUESTS, RESPONSES, STEP
 from raftfast.runs.long_run.judge import ClusterJudge
-from raftfast.runs.long_run.network import Network
+from raftfast.runs.long_run.network import NetworkHazards
 from raftfast.runs.long_run.player import Player, episodes
 from raftfast.runs.long_run.precision import QUICK
 from raftfast.runs.long_run.stalls import MONTH_MS
-from raftfast.runs.long_run.voids import Direction, Grid, Transport, link_voids
+from raftfast.runs.long_run.voids import DelayGrid, Direction, Transport, link_voids
 from raftfast.scenarios.values.distributions import Distribution
 from tests.support.command import raftfast as command
 from validation import random_networks
@@ -26,7 +26,7 @@ from validation import random_networks
 pytestmark = pytest.mark.usefixtures("both")
 slow = pytest.mark.slow
 
-GRID = Grid.up_to(800, heartbeat_ms=50)
+GRID = DelayGrid.up_to(800, heartbeat_ms=50)
 SLOW_PROCESS = {"nodes": 3, "process_ms": {"p50": 0.2, "p99": 10, "max": 2000}}
 """With these keys, plain runs of etcd have 9.9 ± 2.1 needless elections a month."""
 
@@ -37,7 +37,7 @@ class Uniform:
 
 
 def gaps_of(preset="paper", **keys):
-    return Network(Scenario.of(preset, **keys), 1).gaps
+    return NetworkHazards(Scenario.of(preset, **keys), 1).gaps
 
 
 def figures(scenario, **options):
@@ -215,19 +215,19 @@ def test_the_formula_tells_the_causes_apart(keys, cause):
 @slow
 def test_a_plain_run_answers_if_the_delays_are_always_long():
     scenario = Scenario.of("paper", heartbeat=10, latency={"exponential": 40}, ordered=True)
-    assert Network(scenario, 1).needs_run
+    assert NetworkHazards(scenario, 1).needs_run
     per_month = figures(scenario).needless_per_month
     assert 1 / 2 < per_month / plain_run(scenario, 100, per_month)["leader_changes"] < 2
 
     rare = ClusterJudge(scenario.replace(election=(900, 1800)), 1, Effort.COUNT).measure()
-    assert rare.reason == Reason.UNMEASURABLE and rare.rate.value == math.inf
+    assert rare.reason == FlawReason.UNMEASURABLE and rare.rate.value == math.inf
 
 
 @slow
 def test_a_plain_run_depends_on_neither_backend_nor_shortcuts(monkeypatch):
     def tally():
         scenario = Scenario.of("paper", heartbeat=10, latency={"exponential": 60}, ordered=True)
-        return Network(scenario, 1).tally(QUICK.size)
+        return NetworkHazards(scenario, 1).tally(QUICK.size)
 
     monkeypatch.setattr("raftfast.runs.long_run.plain_run._INTERPRETED_DIVISOR", 1)
     compiled = tally()

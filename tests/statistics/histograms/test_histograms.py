@@ -22,7 +22,7 @@ from raftfast.statistics import intervals
 from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.batch_summary import BatchSummary
 from raftfast.statistics.histograms.histograms import Histograms, merge, new_builder, to_block
-from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
+from raftfast.statistics.histograms.rows import METRICS, STATISTICS, STORED_PERCENTILES
 from raftfast.sweeps.point_rows import point_summary
 from tests.support.columns import CENSORED, TOP, columns, draw, samples
 from tests.support.examples import examples
@@ -301,7 +301,7 @@ def test_equal_large_values_are_known_exactly():
     values = np.full((len(COLUMNS), 9), 123_456_789)
     values[CENSORED] = 0
     entry = histograms(values).summary_under(TimeLimit(1e9))[0]["election_ms"]
-    assert {entry[name] for name in ("mean", "min", "max", *PERCENTILES)} == {123.456789}
+    assert {entry[name] for name in ("mean", "min", "max", *STORED_PERCENTILES)} == {123.456789}
     assert entry["sd"] == 0.0
     assert entry["ci95"]["mean"] == [123.456789] * 2
 

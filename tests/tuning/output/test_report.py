@@ -11,7 +11,7 @@ from raftfast.output.reports import rates
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.tuning.choices import Bound
 from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Member, Stall
-from raftfast.tuning.decision import Decision, Evidence
+from raftfast.tuning.decision import LoggedEvidence, TuningDecision
 from raftfast.tuning.findings import Finding
 from raftfast.tuning.inputs import TunedCluster
 from raftfast.tuning.output.findings import diagnosis
@@ -47,10 +47,10 @@ DATA = ClusterData(
 
 def report(reason, best=1000, data=None, evidence=None, **limits):
     """A cluster has a timeout of 1000 ms, and should have `best`."""
-    cluster = TunedCluster(ETCD, (), evidence or Evidence(), data=data)
+    cluster = TunedCluster(ETCD, (), evidence or LoggedEvidence(), data=data)
     bounds = Bound(500, "heartbeats"), Bound(9000, "search")
     options = OPTIONS[best], OPTIONS[1000], (*OPTIONS.values(),)
-    rest = Decision(best, reason), OPTIONS[2000], *bounds, False
+    rest = TuningDecision(best, reason), OPTIONS[2000], *bounds, False
     return TuningReport(
         Recommendation(Objective(**limits), cluster, ("election-timeout",), *options, *rest)
     )
@@ -97,7 +97,7 @@ def test_lost_leases_limit_the_timeout():
     ],
 )
 def test_each_reason_to_keep_a_timeout_has_its_numbers(reason, limit, expected):
-    found = report(reason, data=DATA, evidence=Evidence(7, 2, 1), needless_per_month=limit)
+    found = report(reason, data=DATA, evidence=LoggedEvidence(7, 2, 1), needless_per_month=limit)
     changes = "In 8 days of logs, the leader changed 3 times: twice after a stall and once for an"
     assert_says(found, f"{changes} ... {expected}")
     assert_says(found, "In 7 days of logs from a leader, leaders stalled 3 times, for up to 1.7 s.")
@@ -134,8 +134,8 @@ def test_a_leader_that_outlasts_the_simulation_may_have_shared_its_stalls():
     quiet = replace(DATA, elections=())
     shared = "stalls of the leader alone. Stalls that all members share, ... may cause far fewer"
     assert_says(report("unknown timeout", data=quiet), shared)
-    assert_says(report("misfit", data=quiet, evidence=Evidence(7)), shared)
-    too_many = report("misfit", data=DATA, evidence=Evidence(7, 2, 1))
+    assert_says(report("misfit", data=quiet, evidence=LoggedEvidence(7)), shared)
+    too_many = report("misfit", data=DATA, evidence=LoggedEvidence(7, 2, 1))
     assert_says(too_many, "the logs show 13 a month", ["all members share"])
 
 
@@ -265,7 +265,7 @@ def test_rates_have_a_convenient_unit():
 
 @pytest.mark.parametrize("others", [0, 1])
 def test_the_plot_marks_rates_that_leave_out_elections(others):
-    figure = report("longer", 2000, evidence=Evidence(others=others)).figure()
+    figure = report("longer", 2000, evidence=LoggedEvidence(others=others)).figure()
     assert ("leave out elections" in figure.get_supxlabel()) == bool(others)
 
 

@@ -19,7 +19,7 @@ from raftfast.checks.result import as_changes, unit_suffix
 from raftfast.output.reports.document import CodeText, Strong, Table, TwoLines
 from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.metric import Metric
-from .number_cells import ChangeCells, Unit, relative_change, value_cell
+from .number_cells import CellUnit, ChangeCells, relative_change, value_cell
 
 _EDITS_MAX = 2
 _OVERALL = "overall"
@@ -100,7 +100,7 @@ def _metric_column(
 
 def _value_cells(trend: Trend, shown: Sequence[int]) -> list[str]:
     """Return the value in each of these versions, followed by its step if it has one."""
-    unit = Unit(unit_suffix(trend.metric))
+    unit = CellUnit(unit_suffix(trend.metric))
     values = {}
     for point in trend.course:
         value, lower_bound = trend.figures(point)  # One of the two is None.

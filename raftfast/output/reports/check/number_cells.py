@@ -14,7 +14,7 @@ _CHANGE_DIGITS = 2
 _EXTRA_PLACES_MAX = 2
 
 
-class Unit(NamedTuple):
+class CellUnit(NamedTuple):
     """The unit of a cell, such as Unit(" s", 1000) for a metric that is measured in ms."""
 
     suffix: str
@@ -28,7 +28,7 @@ class ChangeCells(NamedTuple):
     interval: str = ""
 
 
-def value_cell(metric: str, value: float | None, least: float | None, unit: Unit) -> str:
+def value_cell(metric: str, value: float | None, least: float | None, unit: CellUnit) -> str:
     """Format a value, or its lower bound `least` if censored trials leave the value unknown."""
     if least is not None:
         bound = value_text(metric, least / unit.size)
@@ -48,16 +48,16 @@ def value_text(metric: str, value: float, digits: int = _VALUE_DIGITS) -> str:
 def relative_change(metric: str, old: float, new: float, interval: Ends) -> ChangeCells:
     """Format a change as a percentage if possible. `interval` is in the metric's unit."""
     if is_rate(metric):  # A percentage of a rare rate would treat the baseline as exact.
-        return absolute_change(new - old, interval, Unit(" points", 0.01))
+        return absolute_change(new - old, interval, CellUnit(" points", 0.01))
     if not old:
-        return absolute_change(new, interval, Unit(unit_suffix(metric)))
+        return absolute_change(new, interval, CellUnit(unit_suffix(metric)))
     low, high = interval
     if low is not None and old > 0:
         low = max(low, -old)  # No metric can fall below 0.
-    return absolute_change(new - old, (low, high), Unit(" %", abs(old) / 100))
+    return absolute_change(new - old, (low, high), CellUnit(" %", abs(old) / 100))
 
 
-def absolute_change(change: float, interval: Ends, unit: Unit) -> ChangeCells:
+def absolute_change(change: float, interval: Ends, unit: CellUnit) -> ChangeCells:
     """If one end of the interval is None, it is shown as "?"."""
     if change == 0 and interval == (0, 0):
         return ChangeCells("none")

@@ -11,8 +11,8 @@ import numpy as np
 from raftfast._util.wording import at_least, counted, interval_text, numbers, shorten_all
 from raftfast.comparisons.elections import (
     CENSORED,
-    CHANGES,
     INCIDENT_RATES,
+    LEADER_CHANGED,
     Elections,
     further_column,
 )
@@ -60,7 +60,7 @@ INCIDENT_NAMES = {
 _DEFECTS = {
     CENSORED: "too many elections produced no leader",
     **{metric: f"too many faults had {name}" for metric, name in INCIDENT_NAMES.items()},
-    CHANGES: "too many faults cost the leadership",
+    LEADER_CHANGED: "too many faults cost the leadership",
 }
 _DELAYS = {
     "failover_ms": "a leader that lasts is elected too late",
@@ -93,7 +93,7 @@ class Centre(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Measured:
+class ComparedFile:
     """The elections in one file. `rows` compares them with the elections in the first file."""
 
     path: str
@@ -149,7 +149,8 @@ class FilesReport(Report):
         self.noun = row_noun(method) if self.are_stalls else "election"
         rows = {pair.name: sorted(pair.rows, key=_sort_key) for pair in compared.pairs}
         self.first, *self.others = (
-            Measured(side.name, side.measured, rows.get(side.name, ())) for side in compared.sides
+            ComparedFile(side.name, side.measured, rows.get(side.name, ()))
+            for side in compared.sides
         )
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
@@ -188,7 +189,7 @@ class FilesReport(Report):
     def _has_chart(self) -> bool:
         return not self.are_stalls and bool(self.first.sample.seen)
 
-    def _shown(self, other: Measured) -> list[Comparison]:
+    def _shown(self, other: ComparedFile) -> list[Comparison]:
         fewest = min(self.first.size, other.size)
         named = self.compared.asked[len(DEFAULT_REQUEST) :]
         return [
@@ -198,7 +199,7 @@ class FilesReport(Report):
             or (can_estimate(row.metric, fewest) and self._is_sound(row, other))
         ]
 
-    def _is_sound(self, row: Comparison, other: Measured) -> bool:
+    def _is_sound(self, row: Comparison, other: ComparedFile) -> bool:
         """Return False for a mean that failed elections distort."""
         has_failures = self.first.without_leader or other.without_leader
         if Metric.of(row.metric).statistic != "mean" or not has_failures:
@@ -283,7 +284,7 @@ class FilesReport(Report):
     def _input_notes(self) -> list[str]:
         return []
 
-    def _mean_name(self, row: Comparison, other: Measured) -> str:
+    def _mean_name(self, row: Comparison, other: ComparedFile) -> str:
         return row.metric
 
     def _sizes(self) -> str:
@@ -295,13 +296,13 @@ class FilesReport(Report):
             sizes.append(size)
         return "; ".join(sizes)
 
-    def main_row(self, other: Measured) -> Comparison | None:
+    def main_row(self, other: ComparedFile) -> Comparison | None:
         """Return the comparison that decides the verdict."""
         if self.are_stalls:
             return other.row("leader_changed")
         return other.row("failover_ms.p50") or other.row(self.centre.statistic)
 
-    def _finding(self, other: Measured) -> str:
+    def _finding(self, other: ComparedFile) -> str:
         """Return the findings, worst first. A side that has a defect is never called faster."""
         main = self.main_row(other)
         failures = other.row("censored")
@@ -318,7 +319,7 @@ class FilesReport(Report):
             return " ".join([*worse, *improved])
         return " ".join([*worse, *improved, self._speed_sentences(other)])
 
-    def late_row(self, other: Measured) -> Comparison | None:
+    def late_row(self, other: ComparedFile) -> Comparison | None:
         """Return a later time that is clearly longer, although the primary metric is not."""
         main = self.main_row(other)
         if main is None or main.verdict == "higher":
@@ -327,7 +328,7 @@ class FilesReport(Report):
         rows = (row for row in self._shown(other) if row.metric in later)
         return next((row for row in rows if row.verdict == "higher"), None)
 
-    def _failure_sentence(self, other: Measured, row: Comparison) -> str:
+    def _failure_sentence(self, other: ComparedFile, row: Comparison) -> str:
         sides = (row.value, other.size), (row.reference, self.first.size)
         counts = " against ".join(
             f"{round((share or 0) * size):,} of {size:,}" for share, size in sides
@@ -338,7 +339,7 @@ class FilesReport(Report):
         chance = "" if row.verdict in ("lower", "higher") else ", which may be due to chance"
         return f"{other.path} {what} {often} often than {self.first.path}: {counts}{chance}."
 
-    def _speed_sentences(self, other: Measured) -> str:
+    def _speed_sentences(self, other: ComparedFile) -> str:
         """Return sentences on how much slower or faster the elections in another file are."""
         median = self.main_row(other)
         if median is not None and self.are_stalls:
@@ -366,7 +367,7 @@ class FilesReport(Report):
             sentence = f"{other.path} is {change} than {first}{_interval_text(median)}."
         return f"{self.centre.opening}, {sentence}{self._tail_sentence(other, median)}"
 
-    def _tail_sentence(self, other: Measured, median: Comparison) -> str:
+    def _tail_sentence(self, other: ComparedFile, median: Comparison) -> str:
         """Return a sentence on the highest percentile that adds to the median's verdict, or ""."""
         if other.row("failover_ms.p50"):
             return ""
@@ -379,7 +380,7 @@ class FilesReport(Report):
                 return f" At {named.statistic}, {other.path} is {_speed_change(tail.ratio)}."
         return ""
 
-    def _stability_sentence(self, other: Measured, row: Comparison) -> str:
+    def _stability_sentence(self, other: ComparedFile, row: Comparison) -> str:
         """Return a sentence on how often stalls cost the leadership on both sides."""
         then, now, _, interval = change_cells(row)
         shares = f"{now} against {then} (95 % interval of the difference: {interval} points)"
@@ -397,7 +398,7 @@ class FilesReport(Report):
             f"{self.first.path}: {shares}."
         )
 
-    def _advice(self, other: Measured) -> list[str]:
+    def _advice(self, other: ComparedFile) -> list[str]:
         """Return notes on whether more elections are needed, or on a mean that differs."""
         median = self.main_row(other)
         has_setback = any(row.verdict == "higher" for row in other.setbacks)
@@ -420,11 +421,11 @@ class FilesReport(Report):
                 texts = [f"On average, {other.path} is {change}."]
         return texts
 
-    def _mean_notes(self, other: Measured) -> list[str]:
+    def _mean_notes(self, other: ComparedFile) -> list[str]:
         rows = (row for row in self._shown(other) if self._is_censored_mean(row, other))
         return [f"{self._mean_name(row, other)} is {row.words}." for row in rows]
 
-    def _is_censored_mean(self, row: Comparison, other: Measured) -> bool:
+    def _is_censored_mean(self, row: Comparison, other: ComparedFile) -> bool:
         """Return whether a row is a mean in which a fixed time stands in for each failure."""
         if Metric.of(row.metric).statistic != "mean":
             return False
@@ -451,7 +452,7 @@ def _sort_key(row: Comparison) -> tuple[bool, str, float, bool]:
     )
 
 
-def _histograms(sides: Sequence[Measured], names: Sequence[str], terms: Terms) -> Chart:
+def _histograms(sides: Sequence[ComparedFile], names: Sequence[str], terms: Terms) -> Chart:
     """Return histograms of the times. Elections that produced no leader are counted in the last
     bin."""
     seen = [side.sample.ascending[: side.sample.seen] / terms.unit_ms for side in sides]
@@ -501,7 +502,7 @@ def _decimal_places(*times_ms: float | None) -> int:
 
 def _table_row(row: Comparison, terms: Terms) -> list[str]:
     short = short_metric_name(row.metric).replace("_ms.", " ")
-    rates = {CENSORED: terms.missing, CHANGES: "leader changed"}
+    rates = {CENSORED: terms.missing, LEADER_CHANGED: "leader changed"}
     return [rates.get(row.metric) or CodeText(short), *change_cells(row, terms)]
 
 

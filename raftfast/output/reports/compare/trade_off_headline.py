@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from raftfast.comparisons.prices import Price
-from raftfast.comparisons.running_rows import MEAN, RATE, TAIL, is_lower
+from raftfast.comparisons.running_rows import MEAN, NEEDLESS_RATE, TAIL, is_lower
 from raftfast.comparisons.verdicts import percent
 from raftfast.output.reports.rates import rates_instead
 
@@ -38,9 +38,11 @@ class TradeOff:
         if self._is_lower(other, first, MEAN):
             first, other = other, first
         is_sooner = self._is_lower(first, other, MEAN)
-        if not is_sooner and self._is_lower(other, first, RATE):
+        if not is_sooner and self._is_lower(other, first, NEEDLESS_RATE):
             first, other = other, first
-        rates_differ = self._is_lower(first, other, RATE) or self._is_lower(other, first, RATE)
+        rates_differ = self._is_lower(first, other, NEEDLESS_RATE) or self._is_lower(
+            other, first, NEEDLESS_RATE
+        )
         name, other_name = self.label(first.name), self.label(other.name)
         if is_sooner:
             sooner = f"{name} fails over {_gain(first, other, MEAN)} sooner than {other_name}"

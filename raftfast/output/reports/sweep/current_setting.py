@@ -10,7 +10,7 @@ from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from raftfast.sweeps.analysis.recommendation import Reason, SweepRecommendation
+from raftfast.sweeps.analysis.recommendation import RejectionReason, SweepRecommendation
 from .configuration_names import ConfigurationNames, format_value
 from .rejections import rejection
 
@@ -28,7 +28,7 @@ def against_current(names: ConfigurationNames) -> list[str]:
     rates = "" if recommendation.by == NEEDLESS else _rates(recommendation, current, winner)
     reason = recommendation.reason(current)
     sentence = f"That is {change} your {name}{rates}" if change else ""
-    if reason is None or (sentence and rates and reason == Reason.UNSTABLE):
+    if reason is None or (sentence and rates and reason == RejectionReason.UNSTABLE):
         return [f"{sentence}."] if sentence else []
     why = f"does not qualify, because {rejection(names, current).clause}"
     return [f"{sentence}, which {why}." if sentence and not rates else f"Your {name} {why}."]

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
+from raftfast.runs.long_run.evidence import Effort, Evidence, FlawReason
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.sweeps.analysis.decision.problems import ConfigurationProblems
 from raftfast.sweeps.analysis.decision.regret import Preference
@@ -14,9 +14,9 @@ from raftfast.sweeps.measurements import Measurements
 from raftfast.sweeps.point_judge import PointJudge
 from .confirmation import conditions_to_confirm
 from .knowledge import Knowledge
-from .steps import Need, Topic, cell_needs
+from .steps import Need, NeedTopic, cell_needs
 
-_SIMULATED = Topic.CLUSTER, Topic.TRIALS, Topic.LEADER_LASTS
+_SIMULATED = NeedTopic.CLUSTER, NeedTopic.TRIALS, NeedTopic.LEADER_LASTS
 
 
 def answer(
@@ -29,11 +29,11 @@ def answer(
     needs = list(dict.fromkeys(_in_all_groups(needs, known)))
     known.answers.update(need.kind for need in needs)
     for topic, row, *_ in needs:
-        if topic == Topic.RULES:
+        if topic == NeedTopic.RULES:
             _apply_rules(known, problems, row)
-        elif topic == Topic.MARGIN:
+        elif topic == NeedTopic.MARGIN:
             known.rules.preferences[row] = _preference(known, problems, measurements.judge, row)
-        elif topic == Topic.HAZARDS:
+        elif topic == NeedTopic.HAZARDS:
             known.samples.to_settle[row] = _columns_to_settle(known, measurements.judge, row)
 
     simulated = [need for need in needs if need.topic in _SIMULATED]
@@ -41,15 +41,15 @@ def answer(
     results = measurements.results([_task(known, need) for need in simulated])
     for need, result in zip(simulated, results, strict=True):
         cell = need.row, need.column
-        if need.topic == Topic.CLUSTER:
+        if need.topic == NeedTopic.CLUSTER:
             known.record(cell, need.effort, result)
-        elif need.topic == Topic.TRIALS:
+        elif need.topic == NeedTopic.TRIALS:
             assert known.hopes.bounds is not None
             known.hopes.bounds.sharpen(cell, need.effort, *result)
         else:
             known.samples.probed.add(cell)
             if result:
-                known.reject(cell, Evidence.of_flaw(Reason.DEPOSED, result))
+                known.reject(cell, Evidence.of_flaw(FlawReason.DEPOSED, result))
     known.hopes.refresh(list({need.row for need in simulated}))
 
 
@@ -57,16 +57,16 @@ def _in_all_groups(needs: Sequence[Need], known: Knowledge) -> Iterator[Need]:
     """All numbers of groups have the same needless elections, so they need the same sample."""
     for need in needs:
         yield need
-        if need.topic == Topic.CLUSTER and need.effort == Effort.PRECISE:
+        if need.topic == NeedTopic.CLUSTER and need.effort == Effort.PRECISE:
             for column in known.setup.clusters.alike.get(need.column, ()):
                 yield from cell_needs(known, need.row, [column], Effort.PRECISE)
 
 
 def _task(known: Knowledge, need: Need) -> Task:
     point = int(known.setup.grid.points[need.row, need.column])
-    if need.topic == Topic.TRIALS:
+    if need.topic == NeedTopic.TRIALS:
         return Task(PointJudge.further_trials, point, (known.setup.question.by, int(need.effort)))
-    if need.topic == Topic.LEADER_LASTS:
+    if need.topic == NeedTopic.LEADER_LASTS:
         return Task(PointJudge.leader_problem, point)
     longest_ms = known.setup.excused_above_ms
     if need.effort != Effort.SETTLED and longest_ms == math.inf:
@@ -110,7 +110,7 @@ def _measure_current_leases(
     problems: ConfigurationProblems,
 ) -> None:
     """The leases that the current configuration loses set the limit in each condition."""
-    asked = dict.fromkeys(need.column for need in needs if need.topic == Topic.CLUSTER)
+    asked = dict.fromkeys(need.column for need in needs if need.topic == NeedTopic.CLUSTER)
     has_leases = known.setup.has_leases
     columns = [one for one in asked if has_leases[one] and one not in known.leases.current]
     if not columns:

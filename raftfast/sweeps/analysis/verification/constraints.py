@@ -16,7 +16,7 @@ from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, needless_max
 from raftfast.sweeps.analysis.decision.limits import CellEstimate, Limit
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from .samples import ALL_ROWS, Cell, Rows, Samples
+from .samples import ALL_ROWS, Cell, ClusterSamples, RowSelection
 from .setup import Setup
 
 _WIDENING = 2
@@ -50,7 +50,7 @@ class Constraints:
     def stall_limits(self) -> list[Limit]:
         return [limit for limit in self.limits if is_from_stalls(limit.constraint.column)]
 
-    def judge(self, cell: Cell, samples: Samples) -> bool:
+    def judge(self, cell: Cell, samples: ClusterSamples) -> bool:
         """Apply the limits to a cell's latest sample. Return whether the cell may meet them."""
         may_grow = not samples.is_final(cell)
         # Even a sweep without stall metrics limits the rate, which a small sample can overrate.
@@ -92,7 +92,7 @@ class Constraints:
                 for numbers in limit.estimates:
                     numbers[rows, column] = np.fmax(numbers[rows, column], per_month)
 
-    def _update(self, rows: Rows) -> None:
+    def _update(self, rows: RowSelection) -> None:
         passes = self.defects[rows] == 0
         for limit in self.limits:
             passes &= limit.is_met[rows]

@@ -16,7 +16,7 @@ from raftfast.runs.long_run.evidence import Effort
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.regret import TIME_BAND, near_best, preferred_of
 from .knowledge import Knowledge
-from .steps import Need, Topic, next_step
+from .steps import Need, NeedTopic, next_step
 
 _WASTE_DIVISOR = 8
 """Questions about runners-up add at most an eighth to the answers of their kind so far."""
@@ -37,7 +37,7 @@ def contest(known: Knowledge) -> Contest:
         return Contest([], winner=0 if may_win.any() else None)
     bounds = known.hopes.bounds
     if bounds and not known.answers and (pilots := bounds.pilots(may_win)):
-        return Contest([Need(Topic.CLUSTER, *cell, Effort.ROUGH) for cell in pilots])
+        return Contest([Need(NeedTopic.CLUSTER, *cell, Effort.ROUGH) for cell in pilots])
     hopes = np.where(may_win[:, None], known.hopes.costs, np.inf)
     is_exact = known.hopes.is_exact() & may_win[:, None]
     candidates = np.where(is_exact | ~is_exact.any(axis=0), hopes, np.inf)
@@ -51,7 +51,7 @@ def contest(known: Knowledge) -> Contest:
         return Contest(needs)
     near = near_best(regrets, may_win, TIME_BAND if is_time(known.setup.question.by) else 0.0)
     preferences = known.rules.preferences
-    if needs := [Need(Topic.MARGIN, row) for row in near if row not in preferences]:
+    if needs := [Need(NeedTopic.MARGIN, row) for row in near if row not in preferences]:
         return Contest(needs)
     winner = preferred_of(near, regrets, preferences)
     needs = _rival_needs(known, may_win, winner, best) or regret_needs(known, winner)

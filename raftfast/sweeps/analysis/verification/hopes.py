@@ -13,7 +13,7 @@ from raftfast.runs.long_run.evidence import Effort
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.limits import Estimates
 from raftfast.sweeps.analysis.decision.regret import TIME_MIN_MS, Costs
-from .samples import ALL_ROWS, UNMEASURED, Cell, Rows, Samples
+from .samples import ALL_ROWS, UNMEASURED, Cell, ClusterSamples, RowSelection
 from .setup import Setup
 
 _REFUTING_WIDTHS = 3  # Among thousands of intervals, some miss a bound by chance.
@@ -31,7 +31,7 @@ class Hopes:
         expected_costs: The expected values as costs.
     """
 
-    def __init__(self, setup: Setup, samples: Samples) -> None:
+    def __init__(self, setup: Setup, samples: ClusterSamples) -> None:
         self._setup = setup
         self._samples = samples
         self.estimates = deepcopy(setup.readings.estimates)
@@ -64,13 +64,13 @@ class Hopes:
         if self.bounds and self.bounds.lower_if_refuted(cell, at_most):
             self.refresh(ALL_ROWS)
 
-    def refresh(self, rows: Rows) -> None:
+    def refresh(self, rows: RowSelection) -> None:
         """Update the costs after new answers about these rows."""
         if self._setup.is_metric_measured:
             self.costs[rows] = self._as_costs(self._hopes(rows))
             self.expected_costs[rows] = self._as_costs(self.expected(rows))
 
-    def expected(self, rows: Rows = ALL_ROWS) -> Floats:
+    def expected(self, rows: RowSelection = ALL_ROWS) -> Floats:
         measured = self.estimates.value[rows]
         if not self._setup.is_metric_measured:
             return measured
@@ -95,7 +95,7 @@ class Hopes:
         high = np.where(is_precise, self.estimates.high, value + reach)
         return self._as_decision_costs(Estimates(value, low, high))._replace(may_lead=is_precise)
 
-    def _hopes(self, rows: Rows) -> Floats:
+    def _hopes(self, rows: RowSelection) -> Floats:
         efforts = self._samples.efforts[rows]
         hopes = self._lowest[rows]
         if self._setup.question.largest:

@@ -11,7 +11,7 @@ from raftfast.sweeps.analysis.decision.regret import Objection, Objections, Pref
 from .constraints import Constraints
 from .hopes import Hopes
 from .leases import Leases
-from .samples import UNMEASURED, Cell, Samples
+from .samples import UNMEASURED, Cell, ClusterSamples
 from .setup import Setup
 from .stability import Stability
 
@@ -43,7 +43,7 @@ class Knowledge:
     def __init__(self, setup: Setup) -> None:
         shape = setup.grid.points.shape
         self.setup = setup
-        self.samples = Samples(shape)
+        self.samples = ClusterSamples(shape)
         self.hopes = Hopes(setup, self.samples)
         self.constraints = Constraints(setup)
         self.stability = Stability(shape, setup.dominance)

@@ -16,7 +16,7 @@ from .contest import regret_needs
 from .knowledge import Knowledge
 from .steps import (
     Need,
-    Topic,
+    NeedTopic,
     cell_needs,
     figure_needs,
     larger_samples,
@@ -32,7 +32,7 @@ _COUNTED_MAX = 8
 amounts, such as latency and loss. Randomly drawn conditions can have dozens of extremes."""
 
 
-class Request(NamedTuple):
+class RowRequest(NamedTuple):
     """A row whose verdict a caller needs, and its stall metrics if reports show these.
 
     Attributes:
@@ -68,7 +68,7 @@ def winner_needs(known: Knowledge, decision: Decision) -> list[Need]:
         columns = [
             one for one in setup.clusters.with_faults if (row, one) not in known.samples.probed
         ]
-        needs = [Need(Topic.LEADER_LASTS, row, column) for column in columns]
+        needs = [Need(NeedTopic.LEADER_LASTS, row, column) for column in columns]
     return needs or settling_needs(known, row, known.required_columns)
 
 
@@ -82,7 +82,7 @@ def only_row_needs(known: Knowledge, effort: Effort) -> list[Need]:
     return settling_needs(known, row, known.required_columns)
 
 
-def requested_needs(known: Knowledge, request: Request, winner: int | None) -> list[Need]:
+def requested_needs(known: Knowledge, request: RowRequest, winner: int | None) -> list[Need]:
     row = request.row
     rules = rule_needs(known, row)
     if not known.setup.may_measure or known.stability.is_flawed(row):
@@ -121,7 +121,7 @@ def _inherited_needs(known: Knowledge, row: int) -> list[Need]:
         first_needs = cell_needs(known, row, columns, known.setup.first_effort)
         return first_needs or larger_samples(known, row, columns)
     if row not in known.samples.to_settle:
-        return [Need(Topic.HAZARDS, row)]
+        return [Need(NeedTopic.HAZARDS, row)]
     return cell_needs(known, row, columns, Effort.SETTLED)
 
 

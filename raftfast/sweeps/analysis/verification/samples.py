@@ -11,13 +11,13 @@ from raftfast.sweeps.storage.meta_table import STALL_METRICS
 
 Cell = tuple[int, int]
 """The row of a configuration and the column of a condition."""
-Rows = slice | list[int]
+RowSelection = slice | list[int]
 ALL_ROWS = slice(None)
 UNMEASURED = 0
 """This is below every `Effort`."""
 
 
-class Samples:
+class ClusterSamples:
     """The arrays have the shape of the grid.
 
     Attributes:

@@ -11,9 +11,9 @@ from raftfast.sweeps.measurements import Measurements
 from .answers import answer
 from .contest import contest
 from .knowledge import Knowledge
-from .questions import Request, only_row_needs, requested_needs, winner_needs
+from .questions import RowRequest, only_row_needs, requested_needs, winner_needs
 from .setup import Setup
-from .steps import Need, Topic
+from .steps import Need, NeedTopic
 
 
 class Search:
@@ -29,9 +29,9 @@ class Search:
         if setup.may_measure and setup.has_code:
             effort = measurements.judge.exported_effort
             cells = np.argwhere(setup.is_usable).tolist()
-            self._answer([Need(Topic.CLUSTER, row, column, effort) for row, column in cells])
+            self._answer([Need(NeedTopic.CLUSTER, row, column, effort) for row, column in cells])
 
-    def decide(self, requests: Sequence[Request] = ()) -> Decision:
+    def decide(self, requests: Sequence[RowRequest] = ()) -> Decision:
         """Find the winner, and measure the requested rows. These may change the winner."""
         while True:
             needs, winner = contest(self.known)
@@ -48,7 +48,7 @@ class Search:
             self._answer(needs)
         return self._decision(contest(self.known).winner)
 
-    def _requested(self, requests: Sequence[Request], winner: int | None) -> list[Need]:
+    def _requested(self, requests: Sequence[RowRequest], winner: int | None) -> list[Need]:
         return [need for one in requests for need in requested_needs(self.known, one, winner)]
 
     def _decision(self, winner: int | None) -> Decision:

@@ -17,7 +17,7 @@ from .knowledge import Knowledge
 _HARD_COLUMNS = 2  # A row is tried in this many conditions before its time is measured.
 
 
-class Topic(Enum):
+class NeedTopic(Enum):
     CLUSTER = auto()  # a cell's running cluster
     TRIALS = auto()  # further trials of a cell, which raise its bound
     LEADER_LASTS = auto()  # whether the Raft leaders that end a cell's trials last
@@ -33,7 +33,7 @@ class Need(NamedTuple):
         is_of_rival: Whether it was asked for a possible winner, and not for a condition's best row.
     """
 
-    topic: Topic
+    topic: NeedTopic
     row: int
     column: int = 0
     effort: Effort = Effort.GLANCE
@@ -46,7 +46,7 @@ class Need(NamedTuple):
 
     @property
     def is_costly(self) -> bool:
-        return self.topic == Topic.CLUSTER and self.effort >= Effort.PRECISE
+        return self.topic == NeedTopic.CLUSTER and self.effort >= Effort.PRECISE
 
 
 def next_step(known: Knowledge, may_win: Bools, row: int, columns: Sequence[int]) -> list[Need]:
@@ -73,7 +73,7 @@ def _time_needs(known: Knowledge, row: int, columns: Sequence[int]) -> list[Need
         # A higher bound rules out a row only if there is a precise value to compare it with.
         trials_effort = bounds and bounds.next_effort(cell)
         if trials_effort and known.samples.has_precise_row(column):
-            needs.append(Need(Topic.TRIALS, row, column, trials_effort))
+            needs.append(Need(NeedTopic.TRIALS, row, column, trials_effort))
             continue
         # A rough time says less than a tight bound.
         is_rough_useful = effort < Effort.ROUGH and not (bounds and bounds.is_tight[cell])
@@ -87,7 +87,7 @@ def _likely_failure_needs(known: Knowledge, may_win: Bools, row: int) -> list[Ne
     """Ask first about what has rejected other rows: a rule, a condition, or a settled rate."""
     setup, rules = known.setup, known.rules
     if (rules.less_safe or rules.refused) and row not in rules.judged:
-        return [Need(Topic.RULES, row)]
+        return [Need(NeedTopic.RULES, row)]
     if not setup.may_measure:
         return []
     hard_count = len(known.stability.hard_columns)
@@ -119,7 +119,7 @@ def verdict_needs(known: Knowledge, row: int) -> list[Need]:
 
 
 def rule_needs(known: Knowledge, row: int) -> list[Need]:
-    return [] if row in known.rules.judged else [Need(Topic.RULES, row)]
+    return [] if row in known.rules.judged else [Need(NeedTopic.RULES, row)]
 
 
 def passing_needs(known: Knowledge, row: int) -> list[Need]:
@@ -141,7 +141,7 @@ def settling_needs(known: Knowledge, row: int, columns: Iterable[int]) -> list[N
     if not wanted:
         return []
     if row not in known.samples.to_settle:
-        return [Need(Topic.HAZARDS, row)]
+        return [Need(NeedTopic.HAZARDS, row)]
     due = [column for column in known.samples.to_settle[row] if column in wanted]
     return cell_needs(known, row, due, Effort.SETTLED)
 
@@ -166,4 +166,4 @@ def cell_needs(known: Knowledge, row: int, columns: Iterable[int], effort: Effor
         due = [column for column in usable if (row, column) not in samples.settled]
     else:
         due = [column for column in usable if samples.effort((row, column)) < effort]
-    return [Need(Topic.CLUSTER, row, column, effort) for column in due]
+    return [Need(NeedTopic.CLUSTER, row, column, effort) for column in due]

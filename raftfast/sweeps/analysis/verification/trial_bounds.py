@@ -17,7 +17,7 @@ from raftfast.scenarios.diagnostics.running_cluster import has_memory
 from raftfast.scenarios.scenario import Scenario
 from raftfast.sweeps.analysis.decision.cells import Cells
 from raftfast.sweeps.specs.spec import Spec
-from .samples import Cell, Rows
+from .samples import Cell, RowSelection
 
 _STATISTICS = {"failover_ms": "mean", "failover_p99_ms": "p99"}
 _TAIL_WEIGHTS = {"p90": 0.5, "p95": 0.4, "p99": 0.1}
@@ -61,7 +61,7 @@ class TrialBounds:
             self._lowest_ms[self._has_memory] = detections_ms[self._has_memory]
         self._lowest_ms[is_unrelated] = 0
 
-    def lowest_ms(self, rows: Rows) -> Floats:
+    def lowest_ms(self, rows: RowSelection) -> Floats:
         return np.asarray(self._factors[self._families[rows], None] * self._lowest_ms[rows])
 
     def pilots(self, may_win: Bools) -> list[Cell]:

@@ -8,7 +8,7 @@ from itertools import chain, islice
 
 from raftfast.errors import InputError
 from raftfast.tuning.clusters.archives import LINE_MAX
-from .lines import COLOURS
+from .lines import COLOUR_CODES
 
 _JSON = re.compile(rb'\s*(?:\{|\[\s*[\[{"])')
 _END = re.compile(rb"^[\]}][ \t\r]*,?[ \t\r]*$", re.MULTILINE)
@@ -53,7 +53,7 @@ def one_line_per_message(blocks: Iterator[bytes], source: str) -> Iterator[bytes
 
 
 def _strip_formatting(block: bytes) -> bytes:
-    return COLOURS.sub(b"", block).replace(_NO_BREAK_SPACE, b" ")
+    return COLOUR_CODES.sub(b"", block).replace(_NO_BREAK_SPACE, b" ")
 
 
 def _table_lines(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[bytes]:

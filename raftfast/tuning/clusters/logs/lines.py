@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from .timestamps import LogClock, Time, unix_time, without_times
 
-COLOURS = re.compile(rb"(?:\x1b|\\u001b)\[[\d;?]*[A-Za-z]")
+COLOUR_CODES = re.compile(rb"(?:\x1b|\\u001b)\[[\d;?]*[A-Za-z]")
 _RFC5424 = re.compile(
     rb"^<\d{1,3}>1 (\S+) (\S+) (\S+) \S+ \S+ (?:-|(?:\[.*?\])+) ?(?:\xef\xbb\xbf)?"
 )
@@ -50,7 +50,7 @@ class LogEntry(NamedTuple):
 
 def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
     if b"\x1b" in line or b"u001b" in line:
-        line = COLOURS.sub(b"", line)
+        line = COLOUR_CODES.sub(b"", line)
     if line.startswith(b"<"):
         line = _PRIORITY.sub(b"", _RFC5424.sub(rb"\1 \2 \3: ", line))
     if b"&quot;" in line or b"\xe2\x80" in line:

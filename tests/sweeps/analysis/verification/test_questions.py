@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.runs.long_run.evidence import Effort, Evidence, Reason
+from raftfast.runs.long_run.evidence import Effort, Evidence, FlawReason
 from raftfast.runs.long_run.hazards import Hazards
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommender import run_search, with_tolerances
@@ -38,7 +38,7 @@ def spikes(monkeypatch):
 
 
 def failed(error):
-    return Evidence.of_flaw(Reason.FAILED, error)
+    return Evidence.of_flaw(FlawReason.FAILED, error)
 
 
 @pytest.mark.parametrize(

@@ -151,7 +151,7 @@ def headline(seconds: Mapping[str, float]) -> str:
         "",
         "In the event loop, a first election takes "
         f"{rounded(seconds[EVERY_EVENT] / seconds[IN_C])} times as long as in C.",
-        "A sweep of 2,000 etcd configurations, with 10,000 crashes each, takes "
+        "A sweep of 2,000 etcd points, with 10,000 crashes each, takes "
         f"{rounded(seconds[MIXED_SWEEP])} s.",
     ]
     return "\n".join(lines) + "\n"
@@ -160,7 +160,7 @@ def headline(seconds: Mapping[str, float]) -> str:
 def beside_others(seconds: Mapping[str, float]) -> str:
     first = next(iter(seconds.values()))
     return (
-        f"With {VECTOR_NAMES[engine.vector_path()]} instructions, "
+        f"On an {_processor()} with {VECTOR_NAMES[engine.vector_path()]}, "
         "raftfast simulates a cluster's first election "
         f"{rounded(seconds[IN_C] / first)} times as fast as a scalar C program, "
         f"and {rounded(seconds[IN_SIMPY] / first)} times as fast as SimPy.\n"

@@ -8,8 +8,7 @@ from typing import Any
 import numpy as np
 
 from raftfast._util.type_aliases import Bools
-from raftfast._util.wording import joined, number, plural, time_text
-from raftfast.output.reports.descriptions import ROUGH_MARK
+from raftfast._util.wording import ROUGH_MARK, joined, number, plural, time_text
 from raftfast.output.reports.metrics import listed, rate_name
 from raftfast.scenarios.keys.range_parts import PART_KEYS, timeout_range
 from raftfast.scenarios.keys.short_keys import short_name

@@ -2,8 +2,7 @@
 
 from collections.abc import Sequence
 
-from raftfast._util.wording import joined
-from raftfast.output.reports.descriptions import ROUGH_MARK
+from raftfast._util.wording import ROUGH_MARK, joined
 from raftfast.output.reports.document import CodeText, Item, Table
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls
 from raftfast.sweeps.analysis.decision.configurations import is_condition

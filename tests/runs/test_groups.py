@@ -179,14 +179,20 @@ def test_a_trace_replays_the_first_unsafe_group():
     assert "first unsafe group" in transcript.heading
 
 
+@pytest.mark.follows("one group; for many groups, use")
 @pytest.mark.parametrize(
     ("line", "remedy"),
-    [("rank etcd", "compare"), ("tune groups.toml", "sweep"), ("live paper", "run")],
+    [
+        ("rank etcd", "compare etcd --strategy uniform --strategy slots"),
+        ("tune groups.toml", "sweep groups.toml -L election-timeout=1000,2000"),
+        ("live paper", "run paper"),
+    ],
 )
 def test_commands_for_one_group_name_another_command(line, remedy):
     Path("groups.toml").write_text('preset = "etcd"')
     message = output(f"{line} -p groups=50", code=2)
-    assert "cluster.groups:" in message and f"use `raftfast {remedy}" in message
+    assert "cluster.groups:" in message and f"use `raftfast {remedy.split()[0]}" in message
+    output(f"{remedy} -p groups=50 -n 20")
 
 
 def test_too_many_groups_are_refused():

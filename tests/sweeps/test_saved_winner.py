@@ -70,6 +70,7 @@ def test_the_file_has_the_fault_of_the_worst_condition(stalls):
 
 
 @compiled
+@pytest.mark.follows("repeats its figures.")
 @pytest.mark.parametrize("stalls", [(0, 0), STALLS])
 def test_the_command_in_the_comment_has_the_stalls_and_crashes_of_the_sweep(stalls):
     own = [{"do": "pause", "who": "leader", "every_ms": "1 min", "for_ms": "5 s"}]
@@ -148,6 +149,29 @@ def test_without_a_winner_nothing_is_written(lines, why):
         output(line)
     assert why in output(f"{last} --save best.toml", code=2)
     assert not Path("best.toml").exists()
+
+
+@compiled
+@pytest.mark.follows("a shard has no winner")
+def test_merged_shards_have_a_winner():
+    for shard in (1, 2):
+        output(f"sweep {SMALL} --shard {shard}/2 -o {shard}.db")
+    output("merge all.db 1.db 2.db")
+    output("top all.db --save best.toml")
+    assert "election-timeout = 1000" in Path("best.toml").read_text()
+
+
+@compiled
+@pytest.mark.follows("has the figures that the sweep has stored", "`raftfast top` counts them")
+def test_top_has_the_figures_that_a_comparison_cannot_measure_without_the_code():
+    Path("later.py").write_text(LATER)
+    stall = '{ do = "pause", who = "leader", every_ms = "24 h", for_ms = 300 }'
+    Path("own.toml").write_text(f'preset = "etcd"\nevent = [{stall}]')
+    output("sweep own.toml -L election-timeout=1000,2000 -n 200 --strategy later.py:Later -o s.db")
+    compared = output("compare s.db --by election-timeout -v")
+    assert "`raftfast top` has the figures" in compared
+    assert "`raftfast top` counts them" in compared
+    assert "at most 1 needless election a month" in output("top s.db")
 
 
 def test_python_cannot_save_without_a_recommendation():

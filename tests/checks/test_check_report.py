@@ -300,4 +300,4 @@ def test_the_first_baseline_keeps_several_strategies(tmp_path, untimed_checks, s
 )
 def test_a_small_edit_passes_the_generated_check_plainly(folder, edit):
     code, text = run(folder, f"check --allow-changed --strict -p {edit}")
-    assert code == 0 and "PASSED: all thresholds hold." in text and "UNDECIDED" not in text
+    assert code == 0 and "PASSED: no scenario got worse" in text and "UNDECIDED" not in text

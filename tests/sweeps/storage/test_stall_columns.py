@@ -103,9 +103,9 @@ def test_every_format_says_which_points_are_rough(tmp_path):
         assert len(list(result.rows(where="rough=true"))) == sum(flags)
     assert len(set(flags)) == 2
     header, *rows = csv.reader(texts["csv"].decode().splitlines())
-    assert [header[-1], *(json.loads(row[-1]) for row in rows)] == ["rough", *flags]
+    assert [json.loads(row[header.index("rough")]) for row in rows] == flags
     assert [row["rough"] for row in json.loads(texts["json"])] == flags
-    assert texts["md"].splitlines()[0].endswith(b"| rough |")
+    assert b"| rough |" in texts["md"].splitlines()[0]
     parquet = pytest.importorskip("pyarrow.parquet")
     assert parquet.read_table(io.BytesIO(texts["parquet"]))["rough"].to_pylist() == flags
     for options in (["--per", "scale,latency"], ["--worst"], ["--frontier", "needless_per_month"]):

@@ -51,10 +51,10 @@ def test_a_winner_that_is_the_current_setting_says_so():
     assert reasons(found, TIMEOUT)["500"] == "safeguard"
 
 
-def test_a_current_setting_that_ties_is_as_good():
+def test_a_current_setting_that_ties_is_kept():
     vary = {"heartbeat": [49.9, 50]}
     _, text = recommended({"election_ms": [300, 600], "heartbeat_ms": 50}, vary)
-    assert "Your current 50 is as good." in text
+    assert "Use heartbeat_ms = 50," in text and "That is your current setting." in text
 
 
 @pytest.mark.parametrize(

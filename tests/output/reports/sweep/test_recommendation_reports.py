@@ -188,7 +188,7 @@ def test_longer_stalls_change_the_recommendation(folder, rough_rates):
     [
         ("etcd -L election-timeout=1000,2000", "also try a smaller election-timeout,"),
         ("paper -L heartbeat=25,50", None),  # The results do not clearly improve.
-        ("paper -L heartbeat=25,50,100,149", "Try heartbeat_ms between 50 and 100 with --refine"),
+        ("paper -L heartbeat=25,50,100,149", None),  # Refining would save less than 10 %.
         ("paper -L election=[80,160],[150,300]", "Try election_ms between 80..160 and 150..300"),
         ("etcd -L election-timeout=500,1000", None),  # etcd wants five heartbeats.
         ("consul -L raft_multiplier=1,2", None),
@@ -239,7 +239,7 @@ def test_latency_spikes_count_only_if_they_can_matter(folder):
 def printed_table(text):
     """Return the mark, the two times and the regret of each row that a regret can refer to."""
     remark = r"(?:recommended|tied)?(?:(?:, )?up to (\d+ %|[\d.]+ times) slower)?"
-    rows = re.findall(rf"^([>~ ]).* ([\d.]+) +([\d.]+) +(?=[rtu]){remark}$", text, re.M)
+    rows = re.findall(rf"^([>= ]).* ([\d.]+) +([\d.]+) +(?=[rtu]){remark}$", text, re.M)
     return [(mark, [float(ms) for ms in times], loss) for mark, *times, loss in rows]
 
 
@@ -254,11 +254,14 @@ def printed_table(text):
 def test_every_printed_regret_agrees_with_its_table(tmp_path, axes):
     text = printed(tmp_path, f"sweep {axes} -n 2000")
     rows = printed_table(text)
-    winners_loss = re.search(r"It is at most (.*?) slower than each", words(text))[1]
+    gain = int(re.search(r"would gain at most (\d+) %", words(text))[1])
     best = [min(times[i] for _, times, _ in rows) for i in range(2)]
-    for _, times, loss in rows:
+    for mark, times, loss in rows:
         slowdown = max(ms / best_ms for ms, best_ms in zip(times, best, strict=True))
-        amount, unit = (loss or winners_loss).split()
+        if mark == ">":
+            assert gain == pytest.approx(100 - 100 / slowdown, abs=1)
+            continue
+        amount, unit = loss.split()
         if unit == "times":
             assert slowdown > 1.99 and float(amount) == pytest.approx(slowdown, rel=0.03)
         else:
@@ -308,7 +311,7 @@ def test_a_single_condition_can_have_a_configuration_of_its_own(folder):
 @pytest.mark.parametrize("file", ["", "-o close.db"], ids=["unsaved", "saved"])
 def test_the_printed_command_settles_a_tie(folder, file):
     text = printed(folder, f"{SWEEP} -L election-timeout=1000,1100 -n 30 {file}")
-    assert re.search(r"^~ +1100 +\d+ +tied", text, re.M)
+    assert re.search(r"^= +1100 +\d+ +tied", text, re.M)
     for _ in range(4):
         command = re.search(r"settle\sthe\sresult\s\(in\sa\sfew\sseconds\):\n((?: .*\n)+)", text)
         if command:

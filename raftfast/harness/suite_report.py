@@ -5,7 +5,7 @@ from typing import Any
 
 from raftfast._util.command_lines import command_line
 from raftfast._util.wording import counted, joined
-from raftfast.comparisons.elections import CENSORED, INCIDENT_RATES, LEADER_CHANGED, applies_to
+from raftfast.comparisons.elections import CENSORED, CHANGED_RATE, INCIDENT_RATES, applies_to
 from raftfast.comparisons.failovers import Failovers
 from raftfast.output.reports.compare.elections import defects
 from raftfast.output.reports.descriptions import shell
@@ -31,7 +31,7 @@ _LABELS = {
     _MEDIAN: "median (ms)",
     _WRITE: "first write (ms)",
     CENSORED: "no leader",
-    LEADER_CHANGED: "leader changed",
+    CHANGED_RATE: "leader changed",
 }
 
 
@@ -134,7 +134,7 @@ class FaultSuiteReport(Report):
 def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
     """Yield the main result of a fault, and a further row for each kind of incident that it had."""
     start = [CodeText(name), fault.status]
-    metrics = [_MEDIAN if fault.method.stall_ms is None else LEADER_CHANGED]
+    metrics = [_MEDIAN if fault.method.stall_ms is None else CHANGED_RATE]
     sides = [variant.elections for variant in fault.variants]
     if any(applies_to(_WRITE, side) for side in sides):
         metrics.append(_WRITE)

@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 import raftfast as api
-from raftfast.comparisons.elections import INCIDENT_RATES, LEADER_CHANGED
+from raftfast.comparisons.elections import CHANGED_RATE, INCIDENT_RATES
 from raftfast.scenarios import preset
 from raftfast.scenarios.keys.short_keys import full_key
 from raftfast.scenarios.schema import KEYS
@@ -109,7 +109,7 @@ def test_no_new_key_or_setting_takes_a_short_name_away():
 
 
 def test_every_rate_has_a_short_name():
-    for rate in (*(f"rate.{name}" for name in STORED_RATES), LEADER_CHANGED, *INCIDENT_RATES):
+    for rate in (*(f"rate.{name}" for name in STORED_RATES), CHANGED_RATE, *INCIDENT_RATES):
         assert full_metric(rate.removeprefix("rate.")) == rate
 
 

@@ -17,7 +17,7 @@ from raftfast.checks.thresholds import (
     interval_factor,
     limits_slowdown,
 )
-from raftfast.comparisons.elections import LEADER_CHANGED
+from raftfast.comparisons.elections import CHANGED_RATE
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, is_rate, unrestricted_name
 from raftfast.statistics.metric import Metric
 
@@ -144,7 +144,7 @@ def is_too_small(results: Sequence[CheckResult], budget: AlarmBudget) -> bool:
     """Return whether some measurement with a relative threshold could have doubled unnoticed."""
     groups = list(slowdown_results_by_column(results).values())
     for result in results:
-        if result.metric == LEADER_CHANGED and result.reference is not None:
+        if result.metric == CHANGED_RATE and result.reference is not None:
             groups.append([result])
 
     def is_large_enough(group: Sequence[CheckResult]) -> bool:

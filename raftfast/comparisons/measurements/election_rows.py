@@ -13,8 +13,8 @@ from typing import NamedTuple
 from raftfast._util.error_messages import Origin
 from raftfast.comparisons.elections import (
     CENSORED,
+    CHANGED_RATE,
     INCIDENT_RATES,
-    LEADER_CHANGED,
     MEASURED_EXAMPLES,
     USUAL_METRICS,
     Elections,
@@ -162,7 +162,7 @@ def _rank(row: Comparison) -> int:
         return 0 if has_fewer_failures else _NO_VERDICT + 1
     if is_worse and row.metric in _MEDIANS:
         return 1 if row.metric == "failover_ms.p50" else 2
-    return {"failover_ms.p50": 3, "election_ms.p50": 4, LEADER_CHANGED: 4}.get(
+    return {"failover_ms.p50": 3, "election_ms.p50": 4, CHANGED_RATE: 4}.get(
         row.metric, _NO_VERDICT
     )
 
@@ -201,7 +201,7 @@ def _compare_pairs(
 
 def _can_decide_verdict(metric: str, pair: _Pair) -> bool:
     if is_rate(metric):
-        return metric in (LEADER_CHANGED, CENSORED, *INCIDENT_RATES)
+        return metric in (CHANGED_RATE, CENSORED, *INCIDENT_RATES)
     if pair.before.are_means or pair.after.are_means:
         return metric == "election_ms.mean"
     return metric in _MEDIANS

@@ -11,8 +11,8 @@ import numpy as np
 from raftfast._util.wording import at_least, counted, interval_text, numbers, shorten_all
 from raftfast.comparisons.elections import (
     CENSORED,
+    CHANGED_RATE,
     INCIDENT_RATES,
-    LEADER_CHANGED,
     Elections,
     further_column,
 )
@@ -60,7 +60,7 @@ INCIDENT_NAMES = {
 _DEFECTS = {
     CENSORED: "too many elections produced no leader",
     **{metric: f"too many faults had {name}" for metric, name in INCIDENT_NAMES.items()},
-    LEADER_CHANGED: "too many faults cost the leadership",
+    CHANGED_RATE: "too many faults cost the leadership",
 }
 _DELAYS = {
     "failover_ms": "a leader that lasts is elected too late",
@@ -502,7 +502,7 @@ def _decimal_places(*times_ms: float | None) -> int:
 
 def _table_row(row: Comparison, terms: Terms) -> list[str]:
     short = short_metric_name(row.metric).replace("_ms.", " ")
-    rates = {CENSORED: terms.missing, LEADER_CHANGED: "leader changed"}
+    rates = {CENSORED: terms.missing, CHANGED_RATE: "leader changed"}
     return [rates.get(row.metric) or CodeText(short), *change_cells(row, terms)]
 
 

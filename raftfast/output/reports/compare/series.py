@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from raftfast._util.wording import counted, joined, shorten_all
-from raftfast.comparisons.elections import CENSORED, INCIDENT_RATES, LEADER_CHANGED, Elections
+from raftfast.comparisons.elections import CENSORED, CHANGED_RATE, INCIDENT_RATES, Elections
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.result import Compared
 from raftfast.output.reports.document import (
@@ -79,7 +79,7 @@ class SeriesReport(Report):
         rows = []
         for path in paths:
             for name, row in self._rows(path):
-                if row.metric not in (CENSORED, LEADER_CHANGED, *INCIDENT_RATES):
+                if row.metric not in (CENSORED, CHANGED_RATE, *INCIDENT_RATES):
                     label = f"{path}: {name}" if len(paths) > 1 else name
                     rows.append((label, row))
         return draw_changes(rows, " ".join(map(self._headline, paths)))
@@ -167,6 +167,6 @@ def row_verdict(row: Comparison) -> str:
         return _FAILURE_VERDICTS.get(row.verdict, "undecided")
     if row.metric in INCIDENT_RATES:
         return _MORE_INCIDENTS if row.verdict == "higher" else "undecided"
-    if row.metric == LEADER_CHANGED:
+    if row.metric == CHANGED_RATE:
         return _STALL_VERDICTS.get(row.verdict, "undecided")
     return _TIME_VERDICTS.get(row.verdict, row.verdict)

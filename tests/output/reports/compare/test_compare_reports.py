@@ -7,7 +7,7 @@ import pytest
 
 import raftfast
 from raftfast.benchmarks.output.compare_report import MeansReport
-from raftfast.comparisons.elections import CENSORED, LEADER_CHANGED, Elections
+from raftfast.comparisons.elections import CENSORED, CHANGED_RATE, Elections
 from raftfast.comparisons.measurements.best_fit import Fit, FittedScenario
 from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
 from raftfast.comparisons.measurements.misfit import Explanation
@@ -72,7 +72,7 @@ def test_an_undecided_result_says_what_would_decide_it():
 
 def test_benchmarks_are_counted_by_their_verdicts():
     slower = files(row(P50, value=130.0, verdict="higher"), row(CENSORED, 0.2, 0.1))
-    stalls = files(row(LEADER_CHANGED, 0.2, 0.5, (0.1, 0.4), verdict="higher"), method=STALLS)
+    stalls = files(row(CHANGED_RATE, 0.2, 0.5, (0.1, 0.4), verdict="higher"), method=STALLS)
     assert_says(stalls, "more often in b than in a: 50.0 % against 20.0 % ... +10.0 to +40.0")
     reports = {"w": slower, "x": files(row(P50)), "y": files(row(P50)), "z": stalls}
     expected = """Compared with a, b is slower in 1, is faster in 2, fails to elect a leader less

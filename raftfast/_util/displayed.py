@@ -143,6 +143,12 @@ class Displayed:
         return pandas.DataFrame(result.rows())
 
 
+def report_name(result: Any) -> str:
+    """Return the class of a result's report as "module:name", or "" if the result names none."""
+    name: str = result._REPORT
+    return name
+
+
 def tidy_frame(frame: pd.DataFrame, drop_constant: bool) -> pd.DataFrame:
     """Make the values of a data frame hashable, and optionally drop its constant columns."""
     for name, column in list(frame.items()):

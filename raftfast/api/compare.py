@@ -44,15 +44,14 @@ from raftfast.comparisons.inputs import ONE_SWEEP, ComparisonKind, Inputs, to_sc
 from raftfast.comparisons.measurements.best_fit import Fitter
 from raftfast.comparisons.measurements.files import compare_files, is_times_file, with_folders
 from raftfast.comparisons.metric_rows import DEFAULT_BAND, find
+from raftfast.comparisons.pairs import Unjudged, judge_sides
 from raftfast.comparisons.result import (
     DECIDED,
     Compared,
     ComparisonInterrupted,
     Side,
-    Unjudged,
     check_options,
     check_stops,
-    judge_sides,
 )
 from raftfast.comparisons.sides import Trials
 from raftfast.comparisons.simulations.sweep_points import compare_points

@@ -16,7 +16,8 @@ from raftfast.comparisons.measurements.election_rows import (
 )
 from raftfast.comparisons.measurements.files import Files, compare_matched
 from raftfast.comparisons.metric_rows import DEFAULT_BAND, Comparison
-from raftfast.comparisons.result import Compared, PairwiseResult
+from raftfast.comparisons.pairs import PairwiseResult
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.verdicts import percent
 from raftfast.errors import InputError
 from raftfast.output.reports.compare.series import FEWER_FAILURES, MORE_FAILURES

@@ -26,6 +26,10 @@ class Verdict(Displayed):
         self._is_saved = is_saved
 
     @property
+    def _parts(self) -> CheckRun:
+        return self._report
+
+    @property
     def passed(self) -> bool:
         """Whether `exit_code` is 0."""
         return not self.exit_code
@@ -50,7 +54,7 @@ class Verdict(Displayed):
     def caveats(self) -> list[str]:
         """Caveats about new leaderless elections, unchecked thresholds and undersized samples."""
         report = self._report
-        is_first_save = self._is_saved and not (report.baseline or report.is_strict)
+        is_first_save = self._is_saved and not (report.baseline or report.policy.is_strict)
         # `gaps` are the reasons why a regression could have passed. The run that saves the first
         # baseline cannot be expected to detect a regression, so it omits them unless it is strict.
         gaps = [] if is_first_save else report.gaps
@@ -100,15 +104,15 @@ class Verdict(Displayed):
         for part in report.checked:
             if part.record.violations:
                 yield f"{part.name}: safety violated: {part.broken}"
-        for name in report.missing:
+        for name in report.series.missing:
             yield f"{name}: in the baseline, but not measured"
         for name in report.not_given:
             yield f"{name}: in the baseline, but not given"
         for times in report.measured:
             if column := times.other_column:
                 yield f"{times.title}: not read from column {column}, as the baseline was"
-        yield from upgrade_advice(report)
-        yield from cluster_advice(report)
+        yield from upgrade_advice(report.checked)
+        yield from cluster_advice(report.limitations)
         if report.may_be_corrected:
             yield "since the baseline, raftfast corrected results that CHANGELOG.md lists"
         for part in report.checked:

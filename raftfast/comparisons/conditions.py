@@ -9,9 +9,10 @@ from dataclasses import replace
 from functools import reduce
 from typing import Any
 
+from raftfast._util.result_parts import parts_of
 from raftfast.scenarios.schema import FORMULA, STRATEGY
 lazy from raftfast.sweeps.analysis.decision.configurations import is_condition
-from .result import Compared
+from .result import Compared, with_conditions, with_running
 from .simulations.variants import KeyLabel, Variant
 
 _STRATEGY_KEYS = ("strategy", STRATEGY, FORMULA)
@@ -68,26 +69,18 @@ def references(groups: Mapping[str, Variants], reference: str) -> dict[str, str]
 
 def joined_conditions(by_condition: Mapping[str, Compared]) -> Compared:
     """Return one result with the sides, the pairs and the prices of all conditions."""
-    return replace(reduce(_joined, by_condition.values()), _by_condition=by_condition)
+    return with_conditions(reduce(_joined, by_condition.values()), by_condition)
 
 
 def _joined(first: Compared, second: Compared) -> Compared:
-    priced = first if first.stalls else second
-    running_leads = first._running_leads or second._running_leads
     labels = dict(first.labels or {})
     labels.update(second.labels or {})
-    return replace(
+    both = replace(
         first,
         sides=first.sides + second.sides,
         pairs=first.pairs + second.pairs,
         tests=first.tests + second.tests,
         look=max(first.look, second.look),
-        prices=first.prices + second.prices,
-        stalls=priced.stalls,
-        crashes_per_month=priced.crashes_per_month,
         labels=labels,
-        _trials_lead=not running_leads,
-        _unmeasurable=first._unmeasurable | second._unmeasurable,
-        _counted={**first._counted, **second._counted},
-        _not_measured={**first._not_measured, **second._not_measured},
     )
+    return with_running(both, parts_of(first).running.joined(parts_of(second).running))

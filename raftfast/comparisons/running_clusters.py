@@ -6,6 +6,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from raftfast._util.progress import DetailedProgress
+from raftfast._util.result_parts import parts_of
 from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
@@ -16,8 +17,9 @@ from raftfast.runs.long_run.limit import NEEDLESS_MAX, Excused
 from raftfast.runs.long_run.own_faults import has_own_faults
 from raftfast.runs.long_run.precision import EXACT, ROUGH_SIZE
 from raftfast.scenarios.scenario import Scenario
+from .parts import RunningSides
 from .prices import measure_clusters, to_prices
-from .result import Compared, ComparisonInterrupted
+from .result import Compared, ComparisonInterrupted, with_running
 
 _NOT_FINISHED = "Some running clusters were not measured, because Ctrl-C was pressed."
 _USUAL_TRIALS = 10_000
@@ -60,9 +62,9 @@ def with_running_clusters(
                 finished[name] = cluster
     except KeyboardInterrupt:
         if finished:
-            compared = with_prices(compared, scenarios, faults, finished)
+            compared = with_running(compared, running_sides(scenarios, faults, finished))
         raise ComparisonInterrupted(compared) from None
-    compared = with_prices(compared, scenarios, faults, finished)
+    compared = with_running(compared, running_sides(scenarios, faults, finished))
     try:
         return excusing_unsurvivable(compared, scenarios, faults, jobs)
     except KeyboardInterrupt:
@@ -94,20 +96,18 @@ def excusing_unsurvivable(
         return compared
     calmest = min(rates, key=rates.__getitem__)
     prices = (replace(price, beaten_by=counted[price.name].beaten_by) for price in compared.prices)
-    return replace(
-        compared,
+    running = replace(
+        parts_of(compared).running,
         prices=tuple(prices),
-        _excused=Excused(event_names(events), totals[calmest] - rates[calmest]),
-        _counted={name: price.expectation for name, price in counted.items()},
+        excused=Excused(event_names(events), totals[calmest] - rates[calmest]),
+        counted={name: price.expectation for name, price in counted.items()},
     )
+    return with_running(compared, running)
 
 
-def with_prices(
-    compared: Compared,
-    scenarios: Mapping[str, Scenario],
-    faults: Faults,
-    finished: Mapping[str, RunningCluster],
-) -> Compared:
+def running_sides(
+    scenarios: Mapping[str, Scenario], faults: Faults, finished: Mapping[str, RunningCluster]
+) -> RunningSides:
     # The workers finish in any order, so restore the order of the sides.
     clusters = {name: finished[name] for name in scenarios if name in finished}
     reasons = {name: cluster.problem for name, cluster in clusters.items() if cluster.problem}
@@ -121,15 +121,12 @@ def with_prices(
     unmeasurable = (
         name for name in clusters if clusters[name].evidence.reason == FlawReason.UNMEASURABLE
     )
-    return replace(
-        compared,
-        _unmeasurable=frozenset(unmeasurable),
+    return RunningSides(
         prices=to_prices(clusters, unbeatable),
-        stalls=faults.stalls,
-        crashes_per_month=faults.crashes_per_month,
-        _faults=faults,
-        _priced_scenarios=scenarios,
-        _trials_lead=not faults.leads,
-        _not_measured=reasons,
-        _without_stalls=tuple(without_stalls),
+        faults=faults,
+        trials_lead=not faults.leads,
+        scenarios=scenarios,
+        without_stalls=tuple(without_stalls),
+        not_measured=reasons,
+        unmeasurable=frozenset(unmeasurable),
     )

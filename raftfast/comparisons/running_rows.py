@@ -7,7 +7,7 @@ from raftfast.statistics.differences import ALPHA, UNKNOWN, Difference, critical
 from raftfast.statistics.estimate import is_clearly_below
 from raftfast.statistics.intervals import Z
 from raftfast.statistics.metric import FAILOVERS
-lazy from raftfast.runs.long_run.expectation import Expectation
+lazy from raftfast.runs.long_run.expectation import Expectation, estimate_of
 from .metric_rows import Comparison
 from .verdicts import direction
 
@@ -34,7 +34,7 @@ def is_lower(first: Expectation, other: Expectation, figure: str, band: float, s
         return False
     tests = len(_WORDED_LIKE) * max(math.comb(sides, 2), 1)
     widening = critical_z(ALPHA / tests) / Z
-    return is_clearly_below(first._estimate(figure), other._estimate(figure), band, widening)
+    return is_clearly_below(estimate_of(first, figure), estimate_of(other, figure), band, widening)
 
 
 def change_interval(before: Figure, now: Figure, weight: float = 1.0) -> tuple[float, float]:
@@ -90,4 +90,4 @@ def _verdict(
         return "lower"
     if is_lower(reference, side, figure, band, sides):
         return "higher"
-    return "same" if side._estimate(figure) == reference._estimate(figure) else "undecided"
+    return "same" if estimate_of(side, figure) == estimate_of(reference, figure) else "undecided"

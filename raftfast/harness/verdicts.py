@@ -150,7 +150,11 @@ class FaultResult:
     def is_small(self) -> bool:
         """Whether the sample could have hidden a doubling."""
         check = self._check
-        return bool(check and (check.too_small or check.untested_thresholds) and not self.breaches)
+        return bool(
+            check
+            and (check.limitations.too_small or check.untested_thresholds)
+            and not self.breaches
+        )
 
     @property
     def status(self) -> str:

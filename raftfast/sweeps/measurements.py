@@ -22,6 +22,7 @@ from raftfast import engine
 from raftfast._util.type_aliases import Progress
 from raftfast.errors import RaftfastError
 from raftfast.runs.long_run.evidence import Effort, Evidence
+from raftfast.runs.long_run.expectation import estimate_of
 from raftfast.statistics.metric import Metric
 from raftfast.version import VERSION
 from .cluster_runs import ClusterRuns, Task, measuring
@@ -155,7 +156,7 @@ class Measurements:
             results = self.results([measuring(point, Effort.PRECISE) for point in doubtful])
         cells: dict[int, dict[str, float | None]] = {}
         for point, evidence in zip(doubtful, results, strict=True):
-            numbers = [None] * 3 if evidence.flaw else evidence.figures._estimate(metric)[:3]
+            numbers = [None] * 3 if evidence.flaw else estimate_of(evidence.figures, metric)[:3]
             cells[point] = dict(zip(names, numbers, strict=True))
         return cells
 

@@ -14,7 +14,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.long_run.cluster import measure_cluster
 from raftfast.runs.long_run.events import is_stall, survivable
 from raftfast.runs.long_run.evidence import Effort, Evidence
-from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields
+from raftfast.runs.long_run.expectation import TAIL, Expectation, interval_fields, is_stuck
 from raftfast.runs.long_run.faults import OWN, Faults
 from raftfast.runs.long_run.judge import ClusterJudge
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
@@ -29,7 +29,7 @@ from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.systems.problems import Severity
 from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.variations.shared_faults import without_fault
-from .specs.spec import Spec
+from .specs.spec import Spec, scenario_with_only
 from .stalling_clusters import seeded_scenario
 from .storage.meta_table import STALL_METRICS, StallRecord
 from .storage.stall_columns import allows_rough
@@ -96,7 +96,7 @@ class PointJudge:
     def current_lost_leases(self, point: int, kept_keys: Sequence[str], longest_ms: float) -> float:
         """Return the leases lost in a month if only these of a point's keys are set, or inf."""
         try:
-            scenario = survivable(self.spec._scenario_with_only(point, kept_keys), longest_ms)
+            scenario = survivable(scenario_with_only(self.spec, point, kept_keys), longest_ms)
             evidence = self._measure(scenario, Effort.PRECISE, NEEDLESS_MAX)
             return evidence.figures.lost_leases_per_month or 0.0
         except RaftfastError:  # The scenario may be valid only with the swept values.
@@ -195,7 +195,7 @@ def stall_outcome(evidence: Evidence, effort: Effort) -> StallRecord | str:
     """Return a measurement as a results file's columns keep it, or the reason why it has failed."""
     if evidence.flaw:
         return evidence.flaw.text
-    if evidence.figures._is_stuck:  # Its rate of 0 must not pass for a result.
+    if is_stuck(evidence.figures):  # Its rate of 0 must not pass for a result.
         return "a running cluster never replaces a crashed leader"
     return StallRecord(stall_values(evidence), is_rough=effort == Effort.ROUGH)
 

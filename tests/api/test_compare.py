@@ -13,7 +13,8 @@ from raftfast import InputError, Scenario, run
 from raftfast._util.interrupts import run_interruptibly
 from raftfast.api.compare import looks
 from raftfast.comparisons.metric_rows import Differences
-from raftfast.comparisons.result import Compared, PairwiseResult, Side, judge_sides
+from raftfast.comparisons.pairs import PairwiseResult, judge_sides
+from raftfast.comparisons.result import Compared, Side
 from raftfast.comparisons.sides import Trials
 from raftfast.statistics.corrections import holm
 from raftfast.statistics.differences import Difference

@@ -7,6 +7,7 @@ import sys
 import pytest
 
 import raftfast
+from raftfast._util.result_parts import parts_of
 from raftfast.output.reports.check.history import HistoryReport
 from raftfast.output.reports.check.names import name_list
 from raftfast.output.reports.check.number_cells import relative_change, value_text
@@ -270,7 +271,7 @@ def test_only_an_edit_of_the_user_can_be_undone(tmp_path, untimed_checks, key, i
     baseline = tmp_path / "baseline.json"
     raftfast.check("paper", trials=20, save=baseline)
     verdict = raftfast.check("paper", trials=20, against=baseline, thresholds={"mean": "<= 1"})
-    verdict._report.checked[0].changes.append(KeyChange(key, "1", "2", ("then", "now")))
+    parts_of(verdict).checked[0].changes.append(KeyChange(key, "1", "2", ("then", "now")))
     assert ("Undo or adjust" in verdict._repr_html_()) == is_advised
 
 

@@ -22,7 +22,7 @@ from raftfast.checks.baselines.throughput import (
 from raftfast.checks.evaluation.scenarios import Evaluation
 from raftfast.checks.result import change_text
 from raftfast.comparisons.metrics import OPT_IN_COLUMNS
-from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
+from raftfast.comparisons.sides import COUNTED_MEASUREMENTS, Trials, TwoSides
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.differences import UNKNOWN
@@ -55,7 +55,7 @@ def test_estimates_and_intervals_equal_the_summary(name: str) -> None:
         assert (found.value, list(found.ends)) == (entry["value"], entry["ci95"])
     # What is not known before the end of the trial, as other times may be, is cut with it.
     columns = ["followed_ms"] if name == "followed" else ["election_ms", "unavailable_ms"]
-    columns += [] if result.censored else ["detect_ms", *COUNTS]
+    columns += [] if result.censored else ["detect_ms", *COUNTED_MEASUREMENTS]
     for column in columns:
         entry = summary["metrics"][column]
         for statistic in ("count", "sd", "min", "max"):

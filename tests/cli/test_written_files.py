@@ -49,6 +49,8 @@ OTHERS = {
     ("export", "--samples"): ("export a.db --point 0", ".csv"),
     ("init", "--output"): ("init etcd --force", ".toml"),
     ("sweep", "--output"): (REPORTS["sweep"], ".db"),
+    ("sweep", "--save"): ("sweep paper -L heartbeat=25,50 -n 20", ".toml"),
+    ("top", "--save"): ("top choices.db", ".toml"),
     ("merge", ""): ("merge", ".db"),
 }
 
@@ -86,6 +88,7 @@ def inputs(in_tmp_path):
         Path(name).write_text(FILES[name], encoding="utf-8")
     Path("times.csv").write_text(FILES["measured.csv"], encoding="utf-8")
     raftfast.sweep("paper", "a.db", vary={"nodes": [3, 5]}, trials=20, samples=True).close()
+    raftfast.sweep("paper", "choices.db", vary={"heartbeat": [25, 50]}, trials=20).close()
 
 
 def in_shell(line):

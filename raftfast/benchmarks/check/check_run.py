@@ -53,7 +53,7 @@ class BenchmarkCheck(CheckRun):
     def is_mixed(self) -> bool:
         """Whether the check is incomplete because its runs mix commits or processors."""
         results = (result for part in self.benchmarks for result in part.results)
-        if self.may_change or all(result.status == UNCHECKED for result in results):
+        if self.policy.may_change or all(result.status == UNCHECKED for result in results):
             return False
         return bool(mixture([part.elections for part in self.benchmarks]))
 
@@ -67,7 +67,7 @@ class BenchmarkCheck(CheckRun):
             yield from self.single_runs
         if mismatched := len(self.mismatched_iterations):
             yield f"the runs of {counted(mismatched, 'benchmark')} differ in their iterations"
-        if has_folders and not self.may_change:
+        if has_folders and not self.policy.may_change:
             yield from self.origins
 
     @property
@@ -117,7 +117,7 @@ class BenchmarkCheck(CheckRun):
 
     def unmatched_results(self) -> Iterator[CheckResult]:
         """Yield a row for each benchmark that only one side has."""
-        for name, side in self.removed:
+        for name, side in self.series.removed:
             yield replace(_unmatched_result(name, side, REMOVED), reference=finite(best_ms(side)))
         for part in self.benchmarks:
             if not part.before:
@@ -126,7 +126,9 @@ class BenchmarkCheck(CheckRun):
 
     def short_names(self) -> dict[str, str]:
         """A pytest benchmark is named without its file, unless that would make two names equal."""
-        titles = [part.title for part in self.benchmarks] + [name for name, _ in self.removed]
+        titles = [part.title for part in self.benchmarks] + [
+            name for name, _ in self.series.removed
+        ]
         return dict(zip(titles, short_names(titles), strict=True))
 
 

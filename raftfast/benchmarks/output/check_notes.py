@@ -28,7 +28,7 @@ _WORST_FIRST = (BREACHED, UNDECIDED, OK, UNCHECKED)
 
 def benchmark_notes(report: BenchmarkCheck, *, has_rows: bool) -> Iterator[str]:
     """Yield the notes below the table. `has_rows` is False if no threshold needs attention."""
-    if report.failed and report.removed:
+    if report.failed and report.series.removed:
         yield "A benchmark of a failed package is shown as removed if it did not run."
     yield from _assumption(report)
     yield from _notes(report.benchmarks, has_rows)

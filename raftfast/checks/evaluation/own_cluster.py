@@ -23,6 +23,7 @@ from raftfast.scenarios.diagnostics.running_cluster import has_other_candidates,
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.variations.shared_faults import has_lasting_fault
 from raftfast.statistics.metric import FAILOVERS
+lazy from raftfast.runs.long_run.expectation import is_stuck
 
 OTHER_FAULTS = "a built-in scenario has no monthly rate"
 
@@ -78,7 +79,7 @@ def _figures(evidence: Evidence) -> dict[str, tuple[float, float, float]]:
     rate = evidence.rate
     figures = {NEEDLESS: (rate.value, rate.low, rate.high)}
     expectation = evidence.expectation
-    if expectation and not expectation._is_stuck:
+    if expectation and not is_stuck(expectation):
         for name in FAILOVERS:
             figures[name] = (getattr(expectation, name), *expectation.interval(name))
     return figures

@@ -30,9 +30,9 @@ def document(report: CheckRun) -> bytes:
             _add_run(suite, part)
         for result in part.results:
             _add_result(suite, result)
-    for name in report.missing:
+    for name in report.series.missing:
         suite = ElementTree.SubElement(root, "testsuite", name=_text(name))
-        kind = "skipped" if report.may_miss else "error"
+        kind = "skipped" if report.policy.may_miss else "error"
         _add_outcome(_case(suite, name, "measured"), kind, "in the baseline, but not measured")
     if report.is_mixed:
         suite = ElementTree.SubElement(root, "testsuite", name="origin")

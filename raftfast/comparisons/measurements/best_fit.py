@@ -11,7 +11,8 @@ from raftfast._util.arguments import add_argument_hint
 from raftfast._util.toml import inline
 from raftfast._util.type_aliases import Progress
 from raftfast.comparisons.elections import Elections, elections
-from raftfast.comparisons.result import Compared, PairwiseResult, Side
+from raftfast.comparisons.pairs import PairwiseResult
+from raftfast.comparisons.result import Compared, Side
 from raftfast.errors import InputError, Notice
 from raftfast.readers.method import Method
 from raftfast.readers.times.election_times import ElectionTimes

@@ -24,7 +24,8 @@ from raftfast.comparisons.elections import (
 )
 from raftfast.comparisons.metric_rows import Comparison, Differences, judge
 from raftfast.comparisons.metrics import is_rate
-from raftfast.comparisons.result import Compared, PairwiseResult, Side
+from raftfast.comparisons.pairs import PairwiseResult
+from raftfast.comparisons.result import Compared, Side
 from raftfast.errors import InputError
 from raftfast.readers.method import LATER_TIMES
 from raftfast.statistics.differences import ALPHA

@@ -6,9 +6,11 @@ from dataclasses import replace
 from statistics import fmean
 from typing import Any
 
+from raftfast._util.result_parts import parts_of
 from raftfast.comparisons import metrics as metric_names
 from raftfast.comparisons.metric_rows import Comparison, Differences
-from raftfast.comparisons.result import Compared, PairwiseResult, Unjudged, judge_sides
+from raftfast.comparisons.pairs import PairwiseResult, Unjudged, judge_sides
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.verdicts import excludes_zero
 from raftfast.statistics.differences import UNKNOWN, Difference, Ends, quotient
 from raftfast.statistics.intervals import Z
@@ -34,7 +36,7 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     group. The intervals assume this worst case.
     """
     by_name: dict[str, list[PairwiseResult]] = {}
-    for pair in electing_pairs(compared._averaged_pairs or compared.pairs):
+    for pair in electing_pairs(parts_of(compared).groups.averaged_pairs or compared.pairs):
         by_name.setdefault(pair.name, []).append(pair)
     unjudged: list[Unjudged] = []
     for name, pairs in by_name.items():

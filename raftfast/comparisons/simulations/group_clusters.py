@@ -10,21 +10,23 @@ from typing import Any
 from msgspec.structs import replace as replace_fields
 
 from raftfast._util.progress import DetailedProgress
+from raftfast._util.result_parts import parts_of
 from raftfast._util.type_aliases import Progress
-from raftfast.comparisons.result import Compared
-from raftfast.comparisons.running_clusters import excusing_unsurvivable, sample_size, with_prices
+from raftfast.comparisons.result import Compared, with_running
+from raftfast.comparisons.running_clusters import excusing_unsurvivable, running_sides, sample_size
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
 from raftfast.runs.long_run.evidence import LEADERLESS_MAX, Effort
-from raftfast.runs.long_run.expectation import Expectation, interval_fields
+from raftfast.runs.long_run.expectation import Expectation, interval_fields, is_stuck
 from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.own_faults import choose_faults
 from raftfast.scenarios.scenario import Scenario
 from raftfast.statistics.metric import FAILOVERS
 from raftfast.sweeps.cluster_runs import Task, measuring
-from raftfast.sweeps.columns import CLUSTERS
+from raftfast.sweeps.columns import running_clusters
 from raftfast.sweeps.point_judge import PointJudge
 from raftfast.sweeps.storage.stall_columns import lacks_code
+from raftfast.sweeps.sweep_clusters import CLUSTERS
 lazy from raftfast.sweeps.results import SweepResult
 
 _POINTS_MAX = 96
@@ -55,7 +57,7 @@ def with_group_clusters(
 
     The `suspects` are points of any group that may never replace a leader, which a sample can miss.
     """
-    spec = result.spec.with_code(result._codes)
+    spec = running_clusters(result).spec
     by_group = [{value: spec.scenario(point) for value, point in one.items()} for one in groups]
     faults = _faults(result, [scenario for one in by_group for scenario in one.values()])
     if faults is None:
@@ -71,28 +73,27 @@ def with_group_clusters(
         progress.begin(CLUSTERS)
     else:
         progress = None  # A plain function counts only groups.
-    with result._measurements.session(progress):
+    with running_clusters(result).measurements.session(progress):
         clusters = _measured(result, groups, faults, None if is_stored else size)
         (suspected,) = _measured(
             result, [{} if is_single else suspects], faults, precisions.ROUGH_SIZE
         )
     if is_single:
-        compared = with_prices(compared, by_group[0], faults, clusters[0])
-        compared = excusing_unsurvivable(compared, by_group[0], faults, jobs)
+        compared = with_running(compared, running_sides(by_group[0], faults, clusters[0]))
+        running = parts_of(excusing_unsurvivable(compared, by_group[0], faults, jobs)).running
     else:
         averaged, count = _averages(clusters, shares_seed=is_stored)
         # A stuck cluster has a capped time and no elections, which would improve an average.
         stuck = _stuck_outside_averages(suspected, averaged)
         stuck_points = {value: suspects[value] for value in stuck}
-        compared = with_prices(compared, by_group[0], faults, averaged | stuck)
-        compared = replace(
-            compared, _priced_groups=count, _priced_scenarios={}, _stuck_points=stuck_points
-        )
+        running = running_sides(by_group[0], faults, averaged | stuck)
+        running = replace(running, groups=count, scenarios={}, stuck_points=stuck_points)
     # The usual remedy is --strategy, which a comparison of stored points does not take.
     without_code = {
         value: _NO_CODE for value, point in groups[0].items() if lacks_code(spec, point)
     }
-    return replace(compared, _not_measured={**compared._not_measured, **without_code})
+    not_measured = {**running.not_measured, **without_code}
+    return with_running(compared, replace(running, not_measured=not_measured))
 
 
 def _measured(
@@ -107,7 +108,7 @@ def _measured(
                 tasks.append(measuring(point, Effort.PRECISE))
             else:  # Each group gets other random numbers, so that the errors of an average shrink.
                 tasks.append(Task(PointJudge.compared_cluster, point, (number, size, *own)))
-    results = iter(result._measurements.results(tasks))
+    results = iter(running_clusters(result).measurements.results(tasks))
     return [{value: RunningCluster(next(results), faults) for value in group} for group in groups]
 
 
@@ -134,7 +135,7 @@ def _stuck_outside_averages(
 
 
 def _is_stuck(cluster: RunningCluster) -> bool:
-    return cluster.expectation is not None and cluster.expectation._is_stuck
+    return cluster.expectation is not None and is_stuck(cluster.expectation)
 
 
 def _is_comparable(clusters: Collection[RunningCluster]) -> bool:

@@ -5,7 +5,8 @@ from collections.abc import Collection, Sequence
 
 from raftfast.comparisons.metric_rows import Comparison, Differences, judge
 from raftfast.comparisons.metrics import PAIRWISE_METRICS, unrestricted_name
-from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
+from raftfast.comparisons.pairs import PairwiseResult, by_metric
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.sides import Trials, TwoSides
 from raftfast.statistics.differences import ALPHA
 from raftfast.statistics.metric import Metric

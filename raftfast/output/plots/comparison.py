@@ -13,10 +13,12 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from raftfast._util.result_parts import parts_of
 from raftfast._util.wording import counted, number, shorten, shorten_all
-from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
+from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison, shown_words
 from raftfast.comparisons.metrics import PAIRWISE_METRICS
-from raftfast.comparisons.result import Compared, PairwiseResult, by_metric
+from raftfast.comparisons.pairs import PairwiseResult, by_metric
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.simulations.averages import averaged_rows
 from raftfast.runs.result import Result
 from raftfast.scenarios.strategies.named_strategies import all_strategies
@@ -169,7 +171,8 @@ def draw_in_rows(
     `heading` labels the axis that has the names of the rows. `label` shortens these names.
     `is_ranking` is false if the sides face different conditions.
     """
-    references = [part.reference for part in compared._by_condition.values() or [compared]]
+    conditions = parts_of(compared).by_condition.values() or [compared]
+    references = [part.reference for part in conditions]
     results: dict[SideRow, Result] = {}
     for name, side_estimates in estimates.items():
         result = compared[name]
@@ -285,7 +288,7 @@ def _draw_panel(
     axes.spines.left.set_visible(False)
     only_row = rows[0] if len(rows) == 1 else None
     if only_row and only_row.verdict in ("lower", "higher"):
-        words = only_row._shown_words
+        words = shown_words(only_row)
         if words == NEVER_OBSERVED:  # The metric has fallen to 0.
             words += f" with {shorten(names[0], _NAME_MAX)}"
         axes.set_title(f"{axes.get_title('left')}:\n{words}")

@@ -97,7 +97,7 @@ def draw_configurations(
 
 def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels) -> None:
     rows = list(labels.configurations)
-    values = metric_factor(recommendation.by) * recommendation.estimates.value[rows]
+    values = metric_factor(recommendation.by) * recommendation.values.estimates.value[rows]
     ys = np.arange(len(rows))
     alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
     extremes = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
@@ -127,8 +127,8 @@ def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels
     worst = values[first, recommendation.worst_condition(rows[first])]
     if np.isfinite(worst):
         look: dict[str, Any] = {"va": "center", "weight": "bold", "fontsize": 8, "in_layout": False}
-        offset = (-7, 0) if recommendation.largest else (7, 0)
-        look["ha"] = "right" if recommendation.largest else "left"
+        offset = (-7, 0) if recommendation.question.largest else (7, 0)
+        look["ha"] = "right" if recommendation.question.largest else "left"
         axes.annotate(number(worst), (worst, first), offset, textcoords="offset points", **look)
 
 

@@ -15,14 +15,14 @@ from itertools import compress
 from typing import NamedTuple
 
 from raftfast._util.wording import at_least, decimals, interval_text, joined, numbers
-from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison
+from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison, shown_words
 from raftfast.comparisons.metrics import (
     PAIRWISE_METRICS,
     is_rate,
     names as metric_names,
     unrestricted_name,
 )
-from raftfast.comparisons.result import PairwiseResult, by_metric
+from raftfast.comparisons.pairs import PairwiseResult, by_metric
 from raftfast.comparisons.simulations.winner import side_costs
 from raftfast.comparisons.verdicts import percent, times_as
 from raftfast.statistics.differences import ALPHA
@@ -146,7 +146,7 @@ def verdict_cell(row: Comparison, medium: Medium, *, is_identical: bool = False)
     if is_identical:
         return "identical"
     if row.verdict in ("lower", "higher"):
-        return Strong(row._shown_words)
+        return Strong(shown_words(row))
     if not medium.is_terminal:
         return row.words
     return "needs more trials" if row.needs_more_trials else row.verdict
@@ -237,7 +237,7 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
 
 def _clause(row: Comparison, main_time: str) -> _Clause:
     metric = Metric.of(row.metric)
-    if row._shown_words == NEVER_OBSERVED:
+    if shown_words(row) == NEVER_OBSERVED:
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
     if metric.over_ms is not None or metric.winner is not None:
         return _Clause(f"{_noun(metric)} occur", "{}")

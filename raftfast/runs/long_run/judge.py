@@ -28,7 +28,7 @@ from .collapse import find_collapse, require_available
 from .event_run import EventRun, require_ending_events
 from .events import needs_event_run
 from .evidence import LEADERLESS_MAX, Effort, Evidence
-from .expectation import Expectation
+from .expectation import Expectation, is_stuck
 from .last_group import last_group_metrics
 from .limit import NEEDLESS_MAX
 from .network import NetworkHazards
@@ -255,7 +255,7 @@ class ClusterJudge:
 
     def _last_group(self, size: int) -> Expectation:
         expectation = self._expectation(size)
-        if self._groups == 1 or expectation._is_stuck:
+        if self._groups == 1 or is_stuck(expectation):
             return expectation
         trials = self._failover_trials if self._self_ending else self._timed_trials
         return replace(expectation, **last_group_metrics(self.cluster, self._groups, trials, size))

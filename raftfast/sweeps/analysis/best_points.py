@@ -19,7 +19,7 @@ from raftfast._util.error_messages import Origin
 from raftfast._util.type_aliases import Ints
 from raftfast.statistics.intervals import trials_for
 from raftfast.statistics.metric import Metric, full_metric
-from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.columns import SweepColumns, running_clusters
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.storage.meta_table import STALL_COLUMNS
 from raftfast.sweeps.storage.point_table import NAME, ROUGH
@@ -74,7 +74,7 @@ def best_points(result: SweepColumns, query: Query) -> BestPoints:
     points = []
     if query.question is None or region_keys:
         points = _ranked_points(result, query)
-        result._measure(query.sort_columns)
+        running_clusters(result).complete(query.sort_columns)
     with result.unchanging():  # The groups have places in the columns of this snapshot.
         finished = result["point"].astype(np.int64)
         groups = _groups(result, points, query.per, query.key_filters)
@@ -166,7 +166,11 @@ def _recommend(
         if progress:
             progress(done, len(groups))
 
-    with result._progress(len(groups), "groups") as progress, result._measurements.session(report):
+    clusters = running_clusters(result)
+    with (
+        clusters.progress(len(groups), "groups") as progress,
+        clusters.measurements.session(report),
+    ):
         for group in groups:
             found = recommend_in_group(result, query.question, finished[group.places], query.count)
             group.points = found.points
@@ -187,7 +191,8 @@ def _deciding_values(
     for row_filter in result.conditions(where):
         if row_filter.column not in STALL_COLUMNS:
             continue
-        for point, precise in result._measurements.deciding_values(row_filter, points).items():
+        deciding = running_clusters(result).measurements.deciding_values(row_filter, points)
+        for point, precise in deciding.items():
             cells.setdefault(point, {}).update(precise)
     return cells
 

@@ -6,8 +6,11 @@ from raftfast._util.type_aliases import Ints
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.scenarios.systems.problems import Severity
 from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.storage.stall_columns import StallColumns
 from .decision.regret import Decision, Objection
+from .findings import MetricValues, StabilityFindings, StallFindings, SweepOrigin
 from .recommendation import SweepRecommendation
+from .verification.knowledge import Knowledge
 from .verification.search import Search
 
 _REFUSED_MAX = 64
@@ -17,59 +20,73 @@ _REFUSED_MAX = 64
 def conclude(result: SweepColumns, search: Search, decision: Decision) -> SweepRecommendation:
     known = search.known
     setup = known.setup
-    question, grid, readings = setup.question, setup.grid, setup.readings
-    stalls = result.table.stalls
+    stability = _stability(known, decision)
+    origin = SweepOrigin(
+        trials=int(setup.readings.trials[decision.order[0]].max()),
+        trial_s=result.spec.size * result.trial_s,
+        is_outdated=result.is_outdated,
+        is_refined=result.is_refinement,
+    )
+    return SweepRecommendation(
+        result=result,
+        origin=origin,
+        question=setup.question,
+        grid=setup.grid,
+        values=_values(known),
+        limits=known.constraints.limits,
+        stalls=_stalls(known, result.table.stalls),
+        stability=stability,
+        unchecked=setup.unchecked,
+        problems=search.problems,
+        decision=decision,
+        current=setup.current,
+        refused=_refused(search, decision, stability.objections),
+    )
+
+
+def _values(known: Knowledge) -> MetricValues:
+    readings = known.setup.readings
+    return MetricValues(
+        states=readings.states,
+        estimates=known.hopes.estimates,
+        expected=known.hopes.expected(),
+        censored=readings.censored,
+        is_bound=readings.is_bound,
+        floors_ms=readings.floors_ms,
+    )
+
+
+def _stalls(known: Knowledge, stored: StallColumns) -> StallFindings:
+    setup, samples = known.setup, known.samples
+    if not stored.is_final:
+        is_rough = samples.has_times(Effort.ROUGH) & setup.needs_figures
+        is_precise = samples.has_times(Effort.PRECISE)
+        return StallFindings(stored.faults, samples.figures, is_rough, is_precise)
+    points = setup.grid.points
+    is_rough = np.reshape(list(stored.are_rough(points.ravel().tolist())), points.shape)
+    is_precise = ~is_rough & setup.is_usable
+    problem = stored.first_problem()
+    return StallFindings(stored.faults, samples.figures, is_rough, is_precise, problem)
+
+
+def _stability(known: Knowledge, decision: Decision) -> StabilityFindings:
+    setup = known.setup
+    rows = len(setup.grid.points)
     objections = known.objections().kinds
-    is_checked = setup.may_measure and len(grid.points) > 1
-    has_verdict = known.has_verdict() if is_checked else np.ones(len(grid.points), dtype=bool)
+    is_checked = setup.may_measure and rows > 1
+    has_verdict = known.has_verdict() if is_checked else np.ones(rows, dtype=bool)
     is_undecided = decision.qualifies & ~has_verdict
     stable = None
     if is_checked and not setup.has_stalls:
         is_stable = has_verdict & (objections != Objection.UNSTABLE)
         stable = frozenset(np.flatnonzero(is_stable).tolist())
-    is_rough = known.samples.has_times(Effort.ROUGH) & setup.needs_figures
-    is_precise = known.samples.has_times(Effort.PRECISE)
-    if stalls.is_final:
-        are_rough = stalls.are_rough(grid.points.ravel().tolist())
-        is_rough = np.reshape(list(are_rough), grid.points.shape)
-        is_precise = ~is_rough & setup.is_usable
-    return SweepRecommendation(
-        result=result,
-        by=question.by,
-        largest=question.largest,
-        where=list(question.where),
-        filters=question.filters,
-        choices=question.choices,
-        conditions=question.conditions,
-        is_default=question.is_default,
-        **grid._asdict(),
-        states=readings.states,
-        estimates=known.hopes.estimates,
-        expected=known.hopes.expected(),
-        figures=known.samples.figures,
-        limits=known.constraints.limits,
-        censored=readings.censored,
-        is_bound=readings.is_bound,
-        floors_ms=readings.floors_ms,
-        trials=int(readings.trials[decision.order[0]].max()),
-        trial_s=result.spec.size * result.trial_s,
-        faults=stalls.faults,
-        stall_problem=stalls.first_problem() if stalls.is_final else "",
-        is_outdated=result.is_outdated,
-        is_refined=result.is_refinement,
-        decision=decision,
+    return StabilityFindings(
         objections=objections,
-        problems=search.problems,
         stable=stable,
         unstable={row: known.stability.worst_failure(row) for row in known.stability.failures},
         lost_leases=dict(known.leases.worst),
-        unchecked=setup.unchecked,
-        refused=_refused(search, decision, objections),
-        is_rough=is_rough,
-        is_precise=is_precise,
         is_undecided=is_undecided,
         is_measured=known.is_measured() & ~is_undecided,
-        current=setup.current,
     )
 
 

@@ -10,7 +10,9 @@ from raftfast._util.type_aliases import Floats, Ints
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.sweeps.cluster_runs import measuring
-from raftfast.sweeps.columns import CLUSTERS, SweepColumns
+from raftfast.sweeps.columns import SweepColumns, running_clusters
+from raftfast.sweeps.specs.spec import grid_of
+from raftfast.sweeps.sweep_clusters import CLUSTERS
 from .decision.cells import is_from_stalls
 from .decision.limits import Estimates
 from .importance import Importance
@@ -29,7 +31,7 @@ def heeding_stability(
         return importance
     axes = [axis for axis in result.spec.parts.axes if len(axis) > 1]
     shape = [len(axis) for axis in axes]
-    points = GridColumn.read(result, importance.by, where=where).point[: result.spec._grid.total]
+    points = GridColumn.read(result, importance.by, where=where).point[: grid_of(result.spec).total]
     rates = _rates(result, importance.by, points.reshape(shape))
     unstable_lows = np.where(rates.value > NEEDLESS_MAX, rates.low, -np.inf)
     stable_highs = np.where(rates.value <= NEEDLESS_MAX, rates.high, np.inf)
@@ -67,9 +69,10 @@ def _rates(result: SweepColumns, by: str, points: Ints) -> Estimates:
 def _measured(result: SweepColumns, points: Sequence[int]) -> dict[int, Floats]:
     """Return the rate of each point, with its interval. It is infinite if no leader lasts."""
     tasks = [measuring(point, Effort.GLANCE) for point in dict.fromkeys(points)]
-    measurements = result._measurements
+    clusters = running_clusters(result)
+    measurements = clusters.measurements
     total = len(tasks)
-    with result._progress(total, CLUSTERS) as progress, measurements.session(progress, total):
+    with clusters.progress(total, CLUSTERS) as progress, measurements.session(progress, total):
         evidence = measurements.results(tasks)
     return {
         task.point: np.array(one.rate[:3] if one.replaces_leader else [np.inf] * 3)

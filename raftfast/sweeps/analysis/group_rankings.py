@@ -43,18 +43,18 @@ def recommend_in_group(
         search = prepare_search(result, question, points)
         found = run_search(result, search, Shown(count, is_explained=False))
         rows = found.decision.order[: found.decision.qualifies.sum()].tolist()
-        worst_points = [int(found.points[row, found.worst_condition(row)]) for row in rows]
+        worst_points = [int(found.grid.points[row, found.worst_condition(row)]) for row in rows]
         cells = {}
         for row, point in zip(rows[:count], worst_points, strict=False):
-            values = found.stall_values(row, found.worst_condition(row))
+            values = found.stalls.values_at(row, found.worst_condition(row))
             if not np.isnan(values).any():
-                rates = found.figures[NEEDLESS]
+                rates = found.stalls.figures[NEEDLESS]
                 highest = rates.at((row, int(np.nanargmax(rates.value[row]))))
                 cells[point] = dict(zip(STALL_COLUMNS, values, strict=True))
                 cells[point].update(
                     zip([NEEDLESS, *result.interval_of(NEEDLESS)], highest, strict=True)
                 )
-                cells[point][ROUGH] = bool(found.is_rough[row].any())
+                cells[point][ROUGH] = bool(found.stalls.is_rough[row].any())
         return Recommended(worst_points, cells, found)
     return Recommended([], {})
 

@@ -6,13 +6,14 @@ from typing import NamedTuple
 
 import numpy as np
 
-from raftfast.sweeps.columns import CLUSTERS, SweepColumns
+from raftfast.sweeps.columns import SweepColumns, running_clusters
 from raftfast.sweeps.filters import Condition
+from raftfast.sweeps.sweep_clusters import CLUSTERS
 from .best_points import frontier_rows
 from .group_rankings import recommend_in_group
 from .needless_limit import DEFAULT_CONSTRAINT, NEEDLESS
 from .ranking import BestPoints, Group, PointRow
-from .readings import NoSettingsError, Question
+from .readings import NoSettingsError, PointGrid, Question
 from .recommendation import SweepRecommendation
 from .recommender import recommend
 
@@ -45,8 +46,8 @@ def find_landmarks(
     dominated = []
     for group in ranking.groups:
         found = _recommendation(result, ranking, group, by, largest)
-        winner = _points_of(found, found.winner, group) if found else set()
-        now = _points_of(found, found.current, group) if found else set()
+        winner = _points_of(found.grid, found.winner, group) if found else set()
+        now = _points_of(found.grid, found.current, group) if found else set()
         winners |= winner
         current |= now
         missing = sorted((winner | now) - {row["point"] for row in group.rows})
@@ -57,21 +58,22 @@ def find_landmarks(
 def _recommendation(
     result: SweepColumns, ranking: BestPoints, group: Group, by: str | None, largest: bool | None
 ) -> SweepRecommendation | None:
-    with suppress(NoSettingsError), result._progress(0, CLUSTERS) as progress:
+    clusters = running_clusters(result)
+    with suppress(NoSettingsError), clusters.progress(0, CLUSTERS) as progress:
         if not ranking.per:
             return recommend(result, by, where=ranking.where, largest=largest, progress=progress)
         question = Question(result, by, ranking.where, over=None, largest=largest)
         points = result["point"].astype(np.int64)[group.places]
-        with result._measurements.session(progress):
+        with clusters.measurements.session(progress):
             return recommend_in_group(result, question, points, count=1).recommendation
     return None
 
 
-def _points_of(found: SweepRecommendation, row: int | None, group: Group) -> set[int]:
+def _points_of(grid: PointGrid, row: int | None, group: Group) -> set[int]:
     """Return the point that stands for a configuration, or none if each condition has its own."""
     if row is None:
         return set()
-    points = set(found.points[row].tolist()).intersection(group.points)
+    points = set(grid.points[row].tolist()).intersection(group.points)
     return points if len(points) == 1 else set()
 
 

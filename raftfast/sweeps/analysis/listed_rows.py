@@ -34,7 +34,7 @@ class SimilarRows:
     def __init__(self, recommendation: SweepRecommendation) -> None:
         self._recommendation = recommendation
         self.minor_keys = self._find_minor_keys()
-        self._groups = np.arange(len(recommendation.points))
+        self._groups = np.arange(len(recommendation.grid.points))
         if self.minor_keys:
             self._groups = self._groups_without(self.minor_keys)
 
@@ -48,14 +48,14 @@ class SimilarRows:
 
     def _find_minor_keys(self) -> list[str]:
         recommendation = self._recommendation
-        if len(recommendation.points) <= _LARGE:
+        if len(recommendation.grid.points) <= _LARGE:
             return []
-        values = recommendation.expected
+        values = recommendation.values.expected
         best = recommendation.decision.order[0]
         is_close = (abs(values - values[best]) <= _LITTLE_EFFECT * abs(values[best])).all(axis=1)
         minor_keys: list[str] = []
         for axis in recommendation.spec.parts.axes:
-            if axis.keys[0] not in recommendation.choices:
+            if axis.keys[0] not in recommendation.question.choices:
                 continue
             groups = self._groups_without(axis.keys)
             is_variant = groups == groups[best]
@@ -68,8 +68,9 @@ class SimilarRows:
     def _groups_without(self, keys: Collection[str]) -> Ints:
         """Return a number for each row, which is equal for rows that differ only in these keys."""
         recommendation = self._recommendation
-        others = [key for key in recommendation.choices if key not in keys]
-        return combination_numbers(recommendation.spec, others, recommendation.points.max(axis=1))
+        others = [key for key in recommendation.question.choices if key not in keys]
+        examples = recommendation.grid.points.max(axis=1)
+        return combination_numbers(recommendation.spec, others, examples)
 
 
 def listed_rows(
@@ -86,11 +87,11 @@ def listed_rows(
     """
     decision = recommendation.decision
     if among is None:
-        among = recommendation.is_measured
+        among = recommendation.stability.is_measured
     order = decision.order[among[decision.order]]
     leading = list(islice(similar.distinct(order), max_rows))
     if recommendation.winner is None:
-        return with_current(recommendation, leading, max_rows)
+        return with_current(recommendation.current, leading, max_rows)
 
     worst_regrets = np.fmax.reduce(decision.regrets, axis=1)
     is_faster = ~decision.qualifies & (worst_regrets < worst_regrets[recommendation.winner])
@@ -99,14 +100,13 @@ def listed_rows(
         faster.insert(0, named)
     reserved = islice(similar.distinct(faster), max_rows // 3)
     rows = list(dict.fromkeys([*reserved, *leading]))[:max_rows]
-    rows = with_current(recommendation, rows, max_rows)
+    rows = with_current(recommendation.current, rows, max_rows)
 
     top = [row for row in rows if is_faster[row] or row == named]
     top.sort(key=lambda row: np.nanmean(decision.regrets[row]))
     return [*top, *(row for row in rows if row not in top)]
 
 
-def with_current(recommendation: SweepRecommendation, rows: list[int], max_rows: int) -> list[int]:
+def with_current(current: int | None, rows: list[int], max_rows: int) -> list[int]:
     """Add the row of the current setting, if need be in place of the last one."""
-    current = recommendation.current
     return rows if current is None or current in rows else [*rows[: max_rows - 1], current]

@@ -8,15 +8,15 @@ import numpy as np
 from raftfast._util.type_aliases import Bools, Ints
 from raftfast.runs.long_run.faults import Faults
 from raftfast.statistics.metric import FAILOVERS
-from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.columns import SweepColumns, running_clusters
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.stall_columns import allows_rough, lacks_code, missing_code
 from .decision.cells import Cells, State, is_from_stalls
 from .decision.current import kept_values
 from .decision.problems import ConfigurationProblems
 from .decision.safeguards import Safeguards
+from .findings import Unchecked
 from .readings import PointGrid, Question, read_grid, read_results
-from .recommendation import Unchecked
 from .verification.clusters import distinct_clusters, has_leader_stalls
 from .verification.dominance import Dominance
 from .verification.excused import judged_by_stored
@@ -35,7 +35,7 @@ def prepare_search(
 
     The faults that no timeout up to `longest_ms` survives do not count.
     """
-    measurements = result._measurements
+    measurements = running_clusters(result).measurements
     spec = measurements.judge.spec
     with result.unchanging():
         setup = _read_setup(result, question, among, longest_ms)
@@ -55,7 +55,7 @@ def prepare_search(
 def _read_setup(
     result: SweepColumns, question: Question, among: Ints | None, longest_ms: float
 ) -> Setup:
-    judge = result._measurements.judge
+    judge = running_clusters(result).measurements.judge
     spec = judge.spec
     stalls = result.table.stalls
     grid = read_grid(result, question, among)

@@ -17,7 +17,7 @@ from raftfast.scenarios.diagnostics.running_cluster import NOT_MEASURED, has_lon
 from raftfast.scenarios.variations.shared_faults import has_lasting_fault
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.statistics.metric import RATE, Metric
-from raftfast.sweeps.columns import SweepColumns
+from raftfast.sweeps.columns import SweepColumns, running_clusters
 from raftfast.sweeps.filters import Condition
 from raftfast.sweeps.specs.axes import BASE_KEYS
 from raftfast.sweeps.specs.spec import Spec
@@ -94,6 +94,11 @@ class PointGrid(NamedTuple):
     left_out: list[LeftOut]
     is_unfinished: bool
 
+    @property
+    def has_several_conditions(self) -> bool:
+        _, conditions = self.points.shape
+        return bool(conditions > 1)
+
 
 class Readings(NamedTuple):
     """What the results file holds about a grid. The arrays have the shape of the grid.
@@ -156,7 +161,7 @@ def read_results(result: SweepColumns, question: Question, points: Ints) -> Read
     estimates.value[~_has_results(states) | (cells.censored == 1)] = np.nan
     floors_ms = np.zeros(points.shape[1])
     if is_time(question.by):
-        runnable = result.spec.with_code(result._codes)
+        runnable = running_clusters(result).spec
         floors_ms = _time_floors_ms(runnable, points, states, estimates)
     return Readings(
         states=states,

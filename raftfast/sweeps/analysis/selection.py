@@ -15,6 +15,7 @@ from raftfast.scenarios.keys.short_keys import resolve_key
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.columns import SweepColumns
 from raftfast.sweeps.specs.axes import BASE_KEYS
+from raftfast.sweeps.specs.spec import grid_of
 
 MISSING = -1
 """The placeholder point number for a point with no result."""
@@ -88,7 +89,7 @@ class GridColumn:
         Points at which the column means nothing count as filtered out. If the column has no
         intervals, `low` and `high` equal `value`. Raises InputError if the column is not numeric.
         """
-        grid = result.spec._grid
+        grid = grid_of(result.spec)
         total = grid.total + len(result.spec.parts.points)
         places = np.append(grid.combinations, np.arange(grid.total, total))
         points_in_order = result.ranked(name, largest=largest, where=where)

@@ -108,7 +108,7 @@ def _default_rows(setup: Setup, found: SweepRecommendation) -> tuple[list[int], 
     within_budget = min(_LISTED_CELLS // len(setup.clusters.columns), ROWS_MAX)
     count = max(within_budget, _LISTED_MIN)
     similar = SimilarRows(found)
-    everywhere = np.ones(len(found.points), dtype=bool)
+    everywhere = np.ones(len(found.grid.points), dtype=bool)
     rows = listed_rows(found, similar, ROWS_ON_TERMINAL, named, everywhere)
     failing = [row for row in rows if not found.decision.qualifies[row]]
     qualifying = [row for row in rows if found.decision.qualifies[row]]

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast._util.result_parts import parts_of
 from raftfast.checks.history.result import History, HistoryPoint, HistoryStep, Trend, Version
 from raftfast.output.reports.check.history import HistoryReport
 from raftfast.output.reports.check.report import CheckReport
@@ -164,7 +165,7 @@ def test_history_and_check_give_a_change_the_same_interval(tmp_path):
     for path, level_ms in zip(paths, (1000, 3000), strict=True):
         np.savetxt(path, level_ms * rng.lognormal(0, 0.3, 50))
     verdict = raftfast.check(measured=paths[1], against=paths[0])
-    table = CheckReport(verdict._report).document().as_page().items[1]
+    table = CheckReport(parts_of(verdict)).document().as_page().items[1]
     column = table.header.index("95 % interval")
     intervals = [row[column] for row in table.rows]
     assert len(intervals) == len(verdict.breaches) > 0

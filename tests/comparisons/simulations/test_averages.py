@@ -8,7 +8,8 @@ import pytest
 
 from raftfast._util.arguments import running_command
 from raftfast.comparisons.metric_rows import Differences
-from raftfast.comparisons.result import Compared, judge_sides
+from raftfast.comparisons.pairs import judge_sides
+from raftfast.comparisons.result import Compared
 from raftfast.comparisons.simulations.averages import averages
 from raftfast.comparisons.simulations.sweep_points import compare_points
 from raftfast.output.formats import table

@@ -97,7 +97,7 @@ def test_a_sweep_of_parts_equals_a_sweep_of_ranges(tmp_path):
         assert whole.ranked("point", where=f"{KEY}.ratio=2 and {KEY}.high>0.2s") == [3]
     rows = [*csv.DictReader(io.StringIO(raftfast("export", path).stdout))]
     assert [row["digest"] for row in rows] == digests
-    assert [*rows[0]][:4] == ["point", f"{KEY}.low", f"{KEY}.ratio", "trials"]
+    assert [*rows[0]][:4] == ["point", f"{KEY}.low", f"{KEY}.ratio", "unavailable_ms.mean"]
     named = raftfast("export", path, "-c", f"{KEY},{KEY}.high", "--format", "json").stdout
     assert json.loads(named) == [{KEY: ends, f"{KEY}.high": ends[1]} for ends in wanted]
 

@@ -16,6 +16,7 @@ from raftfast.sweeps.analysis.decision.ties import find_ties
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from tests.support.invented_sweeps import (
     TIMEOUT,
+    asking,
     decision_of,
     estimates,
     limit,
@@ -118,13 +119,13 @@ def test_the_hardest_caveat_decides_the_trials(tie_narrowing, columns, trials):
 def test_ties_get_more_trials_only_if_they_may_be_clearly_faster(by, gain, trials):
     found = recommended(PAIR)
     decision = replace(found.decision, tie_narrowing=2, possible_gain=-math.log1p(-gain))
-    assert replace(found, by=by, decision=decision).trials_to_settle == trials
+    assert replace(asking(found, by=by), decision=decision).trials_to_settle == trials
 
 
 def test_rows_claim_only_what_was_checked_and_measured():
     spec = spec_of({TIMEOUT: [5000, 4000, 3000, 2000, 1000]})
     found = recommended(spec, [50, 100, 101, 150, 200], unstable=[0])
-    found.is_bound[3] = True
+    found.values.is_bound[3] = True
     names = ("recommended", "qualifies", "tied", "regret", "election_ms.p99.high", "worst_point")
     assert [[row[name] for name in names] for row in found.rows()] == [
         [True, True, False, 0, 100, 1],
@@ -157,14 +158,14 @@ def test_a_miss_is_close_only_if_every_condition_may_pass(rate, defect, is_close
 )
 def test_the_winners_time_comes_with_a_wide_interval_of_any_condition(high_ms, is_bound, ending):
     found = recommended(spec_of({TIMEOUT: [1000, 2000], "latency": [1, 2]}), [90, 100, 200, 200])
-    found.estimates.high[0, 0] = high_ms
-    found.is_bound[0] = is_bound
+    found.values.estimates.high[0, 0] = high_ms
+    found.values.is_bound[0] = is_bound
     assert RecommendationText(found).worst_case().endswith(ending)
 
 
 def test_the_lower_end_is_stated_if_large_values_are_best():
-    found = replace(recommended(PAIR), by="terms.mean", largest=True)
-    found.estimates.low[0] = 80
+    found = asking(recommended(PAIR), by="terms.mean", largest=True)
+    found.values.estimates.low[0] = 80
     assert RecommendationText(found).worst_case().endswith("is 100, possibly 80.")
 
 
@@ -194,7 +195,9 @@ def test_among_many_ties_only_the_best_are_swept_again(ties, trials, tables, adv
     found = recommended(spec_of({TIMEOUT: timeouts}, **tables))
     tied = list(range(1, ties + 1))
     decision = replace(found.decision, tied=tied, tie_narrowing=math.inf, possible_gain=math.inf)
-    advice, lines = tied_sweep(replace(found, decision=decision, trials=trials), [])
+    advice, lines = tied_sweep(
+        replace(found, decision=decision, origin=found.origin._replace(trials=trials)), []
+    )
     assert ("To narrow down the tie" in advice) == (ties >= 32)
     assert str(timeouts[:32]) in str(lines)
     assert re.search(rf"trials={advised}\b", str(lines))

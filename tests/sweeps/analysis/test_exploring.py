@@ -79,7 +79,7 @@ def test_the_effects_and_their_plot_have_the_metric_of_the_recommendation():
         drawn = plot.read()
     assert headline in drawn and "latency_ms" in drawn and "with 95 % intervals" in drawn
     with raftfast.SweepResult.open("s.db") as points:
-        assert points.importance().by == points.recommend().by
+        assert points.importance().by == points.recommend().question.by
 
 
 @compiled

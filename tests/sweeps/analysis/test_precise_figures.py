@@ -6,6 +6,7 @@ import re
 import pytest
 
 import raftfast
+from raftfast.runs.long_run.expectation import estimate_of
 from tests.conftest import HAS_COMPILED
 from tests.support.examples import seeds
 
@@ -34,11 +35,11 @@ def stated_ratio(text):
 def worst_of_runs(found, row, stalls, seed):
     """Return the highest tail and the highest rate that `run` finds, each with its interval."""
     tails, rates = [], []
-    for column in range(found.points.shape[1]):
+    for column in range(found.grid.points.shape[1]):
         keys = found.setting_at(row) | found.condition_at(column)
         figures = raftfast.run("etcd", trials=1, seed=seed, stalls=stalls, **keys).expectation
-        tails.append(figures._estimate("failover_tail_ms")[:3])
-        rates.append(figures._estimate("needless_per_month")[:3])
+        tails.append(estimate_of(figures, "failover_tail_ms")[:3])
+        rates.append(estimate_of(figures, "needless_per_month")[:3])
     return max(tails), max(rates)
 
 

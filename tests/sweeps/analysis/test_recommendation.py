@@ -88,7 +88,7 @@ def is_within(times, others, slack):
 
 
 def winner_edges(recommendation):
-    return recommendation._edges_at(recommendation.winner)
+    return recommendation.tried.edges(recommendation.setting)
 
 
 @pytest.mark.slow
@@ -114,7 +114,7 @@ def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is(short_ru
 
 
 def assert_regrets_hold(recommendation, times):
-    unstable = {name(recommendation.setting_at(row)) for row in recommendation.unstable}
+    unstable = {name(recommendation.setting_at(row)) for row in recommendation.stability.unstable}
     stable = {key: value for key, value in times.items() if key not in unstable}
     regrets = {name(row): row["regret"] for row in recommendation.rows() if row["qualifies"]}
     assert regrets.keys() == stable.keys()
@@ -142,7 +142,10 @@ def test_over_names_the_conditions(grid):
 
 def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
     recommendation = grid.recommend("mean", where="election.low>100 and latency=9")
-    assert (recommendation.setting, recommendation.points.shape) == ({TIMEOUT: [150, 300]}, (2, 2))
+    assert (recommendation.setting, recommendation.grid.points.shape) == (
+        {TIMEOUT: [150, 300]},
+        (2, 2),
+    )
     assert not recommendation.limits
     assert "because no finished point has nodes>11" in words(grid.recommend(where="nodes>11"))
 
@@ -217,7 +220,7 @@ def test_a_condition_without_an_election_is_left_out():
     tables = {"sweep": {TIMEOUT: RANGES[1:3], "under": ["leader-crash", "rejoin"]}}
     with swept(tables) as result, pytest.warns(raftfast.Notice, match="always 0"):
         recommendation = result.recommend("election_ms.p50")
-    assert recommendation.points.tolist() == [[0], [2]]
+    assert recommendation.grid.points.tolist() == [[0], [2]]
     assert "leaves out rejoin, where the trials cannot measure the p50 election" in words(
         recommendation
     )

@@ -12,6 +12,7 @@ from matplotlib.text import Text
 
 import raftfast
 from raftfast.runs.long_run import precision
+from raftfast.sweeps.columns import running_clusters
 from raftfast.sweeps.export import FORMATS, export
 from raftfast.sweeps.point_judge import PointJudge
 from raftfast.sweeps.storage import stall_columns
@@ -148,12 +149,12 @@ def test_a_query_changes_neither_the_export_nor_another_answer(tmp_path):
     (tmp_path / "read-only.db").chmod(0o444)
     unchanged = (tmp_path / "read-only.db").read_bytes()
     with raftfast.SweepResult.open(tmp_path / "s.db") as result:
-        result._jobs = 1
+        running_clusters(result).jobs = 1
         answers = [answer(result, where) for where in QUESTIONS]
         assert exported(result) == before
     for name in ("s.db", "read-only.db"):
         with raftfast.SweepResult.open(tmp_path / name) as result:
-            result._jobs = 1
+            running_clusters(result).jobs = 1
             assert [answer(result, where) for where in QUESTIONS[::-1]] == answers[::-1]
             assert exported(result) == before
     assert (tmp_path / "read-only.db").read_bytes() == unchanged
@@ -208,7 +209,7 @@ def test_a_named_column_is_measured_once_for_all_points(tmp_path, measured):
     for is_first in True, False:
         measured.clear()
         with raftfast.SweepResult.open(tmp_path / "s.db") as result:
-            result._jobs = 1
+            running_clusters(result).jobs = 1
             assert "failover_ms" not in result.columns
             assert (result["failover_ms"] > 0).all()
             assert (result["needless_per_month"] < 1).all()
@@ -277,7 +278,7 @@ def test_a_sweep_without_a_choice_stays_rough():
     vary = {"latency": list(range(1, 22))}
     with raftfast.sweep("paper", vary=vary, scale=12, trials=10, **OPTIONS) as result:
         assert result["rough"].all()
-        assert result.recommend().is_rough.all()
+        assert result.recommend().stalls.is_rough.all()
         assert "small samples" in " ".join(str(result).split())
 
 

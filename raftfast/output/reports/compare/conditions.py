@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Any
 
+from raftfast._util.result_parts import parts_of
 from raftfast._util.wording import counted
 from raftfast.comparisons.result import Compared
 from raftfast.output.reports.document import Document, Figure, Item, Medium, Report, Strong, Topic
@@ -16,7 +17,9 @@ from .report import ComparisonReport
 
 
 def report_on_scenarios(compared: Compared) -> Report:
-    return ConditionsReport(compared) if compared._by_condition else ComparisonReport(compared)
+    if parts_of(compared).by_condition:
+        return ConditionsReport(compared)
+    return ComparisonReport(compared)
 
 
 class ConditionsReport(Report):
@@ -24,8 +27,10 @@ class ConditionsReport(Report):
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
+        parts = parts_of(compared)
+        self._findings = parts.findings
         self._reports = {
-            condition: ComparisonReport(part) for condition, part in compared._by_condition.items()
+            condition: ComparisonReport(part) for condition, part in parts.by_condition.items()
         }
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
@@ -53,7 +58,7 @@ class ConditionsReport(Report):
 
     @property
     def assessment(self) -> Assessment:
-        return self.compared._assess(Severity.NOTE, label=str)
+        return self._findings.assess(Severity.NOTE, label=str)
 
     def json(self) -> object:
         return self.compared.to_dict()
@@ -74,9 +79,12 @@ class ConditionsReport(Report):
     def _trade_off_figure(self, title: str) -> Figure:
         reports = self._reports
         prices = {condition: report.compared.prices for condition, report in reports.items()}
-        figure = draw_frontier(prices, title, "repeated crashes", self.compared._label)
+        figure = draw_frontier(prices, title, "repeated crashes", self._label)
         subtitle = _common([report.trade_off_subtitle() for report in reports.values()])
         return with_subtitle(figure, subtitle)
+
+    def _label(self, name: str) -> str:
+        return (self.compared.labels or {}).get(name, name)
 
     def _rows_figure(self, title: str) -> Figure:
         reports = self._reports

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from raftfast._util.displayed import report_name
 from raftfast._util.wording import counted, joined, shorten_all
 from raftfast.comparisons.elections import CENSORED, CHANGED_RATE, INCIDENT_RATES, Elections
 from raftfast.comparisons.metric_rows import Comparison
@@ -149,7 +150,7 @@ class SeriesReport(Report):
 
 def report_on_times(compared: Compared) -> Report:
     """Return the report for any comparison that includes measured times."""
-    if compared._REPORT:
+    if report_name(compared):
         named: Report = named_report(compared)
         return named
     if compared.fits:

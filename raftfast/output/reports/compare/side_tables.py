@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.metrics import is_rate, unrestricted_name
-from raftfast.comparisons.result import PairwiseResult
+from raftfast.comparisons.pairs import PairwiseResult
 from raftfast.output.reports import metrics
 from raftfast.output.reports.document import Aside, CodeText, Item, KeyText, Medium, Table, TwoLines
 from raftfast.output.reports.metrics import BEST, MAYBE, WORSE

@@ -27,7 +27,7 @@ class SweepCauses:
                 break
         self._where = f" with {names.configuration(row)}" if recommendation.has_choice else ""
         self._disks = []
-        if recommendation.faults is not None or recommendation.stable is not None:
+        if recommendation.stalls.faults is not None or recommendation.stability.stable is not None:
             # A stated max explains a rejection well enough, whereas an extrapolation does not.
             faster = _assumed_disks(recommendation, rows[0])
             self._disks = [cluster for cluster in faster if is_unbounded(cluster.node.persist_ms)]
@@ -47,36 +47,35 @@ class SweepCauses:
 
 def _assumed_disks(recommendation: SweepRecommendation, row: int) -> list[Scenario]:
     points = sampled_points(recommendation.problems.points(row))
-    clusters = (without_fault(recommendation._runnable.scenario(point)) for point in points)
+    clusters = (without_fault(recommendation.runnable_spec.scenario(point)) for point in points)
     return list(filter(disk_assumption, clusters))
 
 
 def _row_causes(recommendation: SweepRecommendation, row: int) -> Causes:
     """Return the causes of the rate that the report shows for a configuration."""
-    if recommendation.excused:  # Its own sentence names the cause.
+    if recommendation.stalls.excused:  # Its own sentence names the cause.
         return Causes(names=())
     limits = [limit for limit in recommendation.limits if limit.constraint.column == NEEDLESS]
-    flaw = recommendation.unstable.get(row)
+    flaw = recommendation.stability.unstable.get(row)
     if flaw and math.isfinite(flaw.evidence.rate.value):
         column = flaw.condition
         per_month = flaw.evidence.rate.value
     elif limits or recommendation.by == NEEDLESS:
-        rates = (limits[0] if limits else recommendation).estimates.value[row]
+        rates = (limits[0] if limits else recommendation.values).estimates.value[row]
         column = int(rates.argmax())
         per_month = rates[column]
     else:
         return Causes()
     if not per_month > 0:  # The rate is nan if the point has no result.
         return Causes()
-    point = int(recommendation.points[row, column])
-    if recommendation.faults is None:
-        cluster = without_fault(recommendation._runnable.scenario(point))
+    point = int(recommendation.grid.points[row, column])
+    if recommendation.stalls.faults is None:
+        cluster = without_fault(recommendation.runnable_spec.scenario(point))
         stalls = assumed_stalls(cluster)
     else:
         try:
-            cluster = recommendation.faults.cluster(
-                seeded_scenario(recommendation._runnable, point)
-            )
+            scenario = seeded_scenario(recommendation.runnable_spec, point)
+            cluster = recommendation.stalls.faults.cluster(scenario)
         except InputError:  # Older results hold only the name of a file with the stalls' lengths.
             return Causes(names=())
         stalls = scenario_stall_rates(cluster)

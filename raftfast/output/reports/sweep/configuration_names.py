@@ -52,21 +52,22 @@ class ConfigurationNames:
         """The keys that a reader must configure. A range replaces its parts, unless the range also
         depends on the condition."""
         recommendation = self.recommendation
-        has_parts = any(key in PART_KEYS for key in recommendation.choices)
-        if not has_parts or not all(map(is_condition, recommendation.conditions)):
-            return list(recommendation.choices)
+        has_parts = any(key in PART_KEYS for key in recommendation.question.choices)
+        if not has_parts or not all(map(is_condition, recommendation.question.conditions)):
+            return list(recommendation.question.choices)
+        choices = recommendation.question.choices
         if not self._has_same_ranges():
-            return list(recommendation.choices)
-        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in recommendation.choices)
+            return list(choices)
+        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in choices)
         return list(dict.fromkeys(keys))
 
     def _has_same_ranges(self) -> bool:
         """Return whether the swept parts give the same ranges in every preset and file."""
         recommendation = self.recommendation
-        if {"preset", "file"}.isdisjoint(recommendation.conditions):
+        if {"preset", "file"}.isdisjoint(recommendation.question.conditions):
             return True
-        keys = {PART_KEYS[key][0] for key in recommendation.choices if key in PART_KEYS}
-        points = recommendation.points[recommendation.decision.order[0]]
+        keys = {PART_KEYS[key][0] for key in recommendation.question.choices if key in PART_KEYS}
+        points = recommendation.grid.points[recommendation.decision.order[0]]
         tables = [
             recommendation.spec.table("timeouts", point) for point in points[points >= 0].tolist()
         ]
@@ -76,9 +77,9 @@ class ConfigurationNames:
     def conditions(self) -> list[str]:
         """The keys in which the conditions differ."""
         recommendation = self.recommendation
-        count = recommendation.points.shape[1]
+        count = recommendation.grid.points.shape[1]
         if count > _CONDITIONS_COMPARED:
-            return list(recommendation.conditions)
+            return list(recommendation.question.conditions)
         first, *others = map(recommendation.condition_at, range(count))
         return [key for key in first if any(other[key] != first[key] for other in others)]
 

@@ -9,6 +9,7 @@ from raftfast.output.reports.rates import rate_text, rates_instead
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
+from raftfast.sweeps.analysis.findings import StabilityFindings, StallFindings
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import RejectionReason, SweepRecommendation
 from .configuration_names import ConfigurationNames, format_value
@@ -43,7 +44,7 @@ def _is_as_good(recommendation: SweepRecommendation, current: int, winner: int) 
 
 def _change(recommendation: SweepRecommendation, current: int, winner: int) -> str:
     """Return the words between "That is" and the current setting, or "" for lack of a figure."""
-    values = recommendation.estimates.value
+    values = recommendation.values.estimates.value
     old, new = (values[row, recommendation.worst_condition(row)] for row in (current, winner))
     if math.isnan(old) or _is_rough(recommendation, current) or _is_rough(recommendation, winner):
         return ""
@@ -57,23 +58,24 @@ def _change(recommendation: SweepRecommendation, current: int, winner: int) -> s
 
 
 def _is_rough(recommendation: SweepRecommendation, row: int) -> bool:
-    is_rough = recommendation.is_rough[row, recommendation.worst_condition(row)]
+    is_rough = recommendation.stalls.is_rough[row, recommendation.worst_condition(row)]
     return bool(is_rough) and is_from_stalls(recommendation.by)
 
 
-def _highest_rate(recommendation: SweepRecommendation, row: int) -> float:
+def _highest_rate(stalls: StallFindings, stability: StabilityFindings, row: int) -> float:
     """Return a row's highest precise rate, or nan. A small sample suffices for "hardly any"."""
-    rates = recommendation.figures[NEEDLESS].value[row]
-    failure = recommendation.unstable.get(row)
+    rates = stalls.figures[NEEDLESS].value[row]
+    failure = stability.unstable.get(row)
     if failure and not math.isfinite(failure.evidence.rate.high):
         return math.nan
-    if recommendation.highest_rates[row] < RARE_RATE:
+    if stalls.highest_rates[row] < RARE_RATE:
         return 0.0
-    return float(np.fmax.reduce(rates, where=recommendation.is_precise[row], initial=math.nan))
+    return float(np.fmax.reduce(rates, where=stalls.is_precise[row], initial=math.nan))
 
 
 def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> str:
-    old, new = (_highest_rate(recommendation, row) for row in (current, winner))
+    stalls, stability = recommendation.stalls, recommendation.stability
+    old, new = (_highest_rate(stalls, stability, row) for row in (current, winner))
     if math.isnan(old + new) or max(old, new) < RARE_RATE:
         return ""
     if new < RARE_RATE:

@@ -39,11 +39,11 @@ class NextCommands:
         if narrower := tied_sweep(recommendation, self.command):
             return narrower
         trials = recommendation.trials_to_settle
-        if trials is not None and not recommendation.is_unfinished:
+        if trials is not None and not recommendation.grid.is_unfinished:
             advice = "More trials may settle the result"
-            extra_trials = trials - recommendation.trials
+            extra_trials = trials - recommendation.origin.trials
             # Add the expected duration, such as " (in up to 3 min)".
-            advice += Pace(recommendation.trial_s).aside(extra_trials)
+            advice += Pace(recommendation.origin.trial_s).aside(extra_trials)
             if stall_metrics_are_unsure:
                 advice += ", except for the stall metrics"
             if self.check_needs_code:

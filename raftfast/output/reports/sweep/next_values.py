@@ -58,7 +58,7 @@ class NextValues:
         """Suggest the values between the winner and a rejected or invalid neighbour."""
         if not self._is_worth_another_sweep or lacks_stability(self.recommendation):
             return []
-        if self.recommendation.is_refined or not self._gaps:
+        if self.recommendation.origin.is_refined or not self._gaps:
             return []
         key = self._gaps[0].key
         ends = min(gap.low for gap in self._gaps), max(gap.high for gap in self._gaps)
@@ -71,7 +71,7 @@ class NextValues:
     @property
     def _is_worth_another_sweep(self) -> bool:
         recommendation = self.recommendation
-        if recommendation.is_unfinished and recommendation.winner is None:
+        if recommendation.grid.is_unfinished and recommendation.winner is None:
             return False  # The missing points may qualify.
         return recommendation.has_choice and not recommendation.is_only_for_simulations
 
@@ -80,7 +80,7 @@ class NextValues:
         """What --refine would do, if that may clearly improve this recommendation."""
         # --refine judges only by the default metric and constraints. A second refinement would
         # find values that differ only by noise.
-        if self.recommendation.is_default and not self.recommendation.is_refined:
+        if self.recommendation.question.is_default and not self.recommendation.origin.is_refined:
             with suppress(NotRefinableError):
                 refinement = plan_refinement(self.recommendation)
                 if any(gap.likely_saving >= _SAVING_MIN for gap in refinement.gaps):
@@ -94,7 +94,7 @@ class NextValues:
         if is_between_failures(self.recommendation):
             gap = gap_between_failures(self.recommendation)
             return [gap] if gap else []
-        if self.recommendation.is_default:  # --refine has found no value that could win.
+        if self.recommendation.question.is_default:  # --refine has found no value that could win.
             return []
         return [self.rejected.gap] if self.rejected and self.rejected.gap else []
 

@@ -10,7 +10,7 @@ from raftfast.errors import InputError
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import STRATEGY
 from raftfast.scenarios.systems.settings import is_setting, whole_key
-from raftfast.sweeps.specs.spec import Spec
+from raftfast.sweeps.specs.spec import Spec, scenario_with_only
 from .configurations import combination_numbers
 
 _BASES = ("preset", "file")
@@ -25,7 +25,7 @@ def kept_values(
     if len(examples) < 2 or any(key in (*choices, *conditions) for key in _BASES):
         return none_kept  # Each preset or file would have its own current setting.
     try:
-        current = spec._scenario_with_only(int(examples[0]), conditions)
+        current = scenario_with_only(spec, int(examples[0]), conditions)
         if not any(_is_stated(current, key) for key in choices):
             return none_kept
         are_kept = [_is_kept(spec, examples, key, current.value(key)) for key in choices]

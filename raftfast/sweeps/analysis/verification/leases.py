@@ -1,7 +1,7 @@
 """Which configurations make the clients lose too many leases, compared with the current one."""
 
 from raftfast.runs.long_run.limit import lost_leases_max
-from raftfast.sweeps.analysis.recommendation import LostLeases
+from raftfast.sweeps.analysis.findings import LostLeases
 from .samples import Cell
 
 _ROUGH_FACTOR = 2  # A rough count of lost leases decides only beyond this factor.

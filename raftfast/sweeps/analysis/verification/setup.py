@@ -8,8 +8,8 @@ from raftfast._util.type_aliases import Bools, Ints
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.sweeps.analysis.decision.cells import State, is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.current import current_row
+from raftfast.sweeps.analysis.findings import Unchecked
 from raftfast.sweeps.analysis.readings import PointGrid, Question, Readings
-from raftfast.sweeps.analysis.recommendation import Unchecked
 from .clusters import Clusters
 from .dominance import Dominance
 from .trial_bounds import TrialBounds

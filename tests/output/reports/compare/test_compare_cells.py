@@ -3,7 +3,7 @@
 import pytest
 
 from raftfast.comparisons.metric_rows import Comparison
-from raftfast.comparisons.result import PairwiseResult
+from raftfast.comparisons.pairs import PairwiseResult
 from raftfast.output.reports import metrics
 
 

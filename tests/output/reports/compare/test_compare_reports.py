@@ -11,8 +11,10 @@ from raftfast.comparisons.elections import CENSORED, CHANGED_RATE, Elections
 from raftfast.comparisons.measurements.best_fit import Fit, FittedScenario
 from raftfast.comparisons.measurements.fit import MeasuredComparison, MeasuredQuantile
 from raftfast.comparisons.measurements.misfit import Explanation
+from raftfast.comparisons.pairs import PairwiseResult
+from raftfast.comparisons.parts import PointGroups, RunningSides
 from raftfast.comparisons.prices import Price
-from raftfast.comparisons.result import Compared, PairwiseResult, Side
+from raftfast.comparisons.result import Compared, Side, with_groups, with_running
 from raftfast.output.reports.compare.elections import FilesReport
 from raftfast.output.reports.compare.fit import FitReport
 from raftfast.output.reports.compare.report import ComparisonReport
@@ -22,6 +24,7 @@ from raftfast.output.reports.compare.trade_offs import RunningSection
 from raftfast.output.reports.document import Medium
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
+from raftfast.runs.long_run.faults import Faults
 from raftfast.statistics.quantiles import Sample
 from tests.output.content import assert_says
 from .test_compare_cells import row
@@ -106,7 +109,9 @@ def points(*rows, **more):
     """A sweep over k, with a group of points for each row."""
     pairs = tuple(PairwiseResult("5", {"g": i}, 100, False, (x,)) for i, x in enumerate(rows))
     sides = Side("3", 100, 1, 0, 0), Side("5", 2000, 1, 0, 0)
-    return ComparisonReport(Compared("3", sides, pairs, 0.02, "bh", 7, by="k", **more))
+    return ComparisonReport(
+        with_groups(Compared("3", sides, pairs, 0.02, "bh", 7, by="k"), PointGroups(**more))
+    )
 
 
 def test_groups_of_points_are_counted_by_their_verdicts():
@@ -132,7 +137,8 @@ def test_trade_offs_are_listed_from_the_fastest_failover():
         ... a | 300 ms | 450 ms | 600 ms | 4.2 a month | 9 s/month | ... b | 305 ms | ...
         c | never | | | | | beaten / margin of error | 4 % | ... | 13 % | | / ...
         rates above 0.1 a month"""
-    compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3, by=None)
+    running = RunningSides(trade_offs, Faults(crashes_per_month=3))
+    compared = with_running(replace(points(row()).compared, by=None), running)
     items = RunningSection(ComparisonSummary(compared)).items()
     assert_says([items], expected, ["With a,", "With c,"], is_verbose=True)
 

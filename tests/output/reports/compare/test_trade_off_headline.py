@@ -1,14 +1,16 @@
 """The headline of running clusters names only tested differences, with their sizes."""
 
 import re
-from dataclasses import replace
 
 import pytest
 
 import raftfast
+from raftfast.comparisons.parts import RunningSides
 from raftfast.comparisons.prices import Price
+from raftfast.comparisons.result import with_running
 from raftfast.output.reports.compare.trade_off_headline import TradeOff
 from raftfast.runs.long_run.expectation import Expectation, interval_fields
+from raftfast.runs.long_run.faults import NO_PAUSES, Faults
 
 NO_DIFFERENCE = "No difference was found in the failovers or in the needless elections."
 MIRROR = "mirror=low_ms + (high_ms - low_ms) * (1 - u)"
@@ -94,13 +96,13 @@ def test_rare_needless_elections_do_not_leave_one_side_as_the_only_stable_one(se
 def report_with(*prices, **fields):
     """Return the report on the trials of a, b and c, to which these running clusters are added."""
     compared = raftfast.compare("paper", vary={"nodes": [3, 5, 7]}, names=list("abc"), trials=20)
-    return replace(compared, prices=prices, stalls=(0, 0), **fields)
+    return with_running(compared, RunningSides(prices, Faults(NO_PAUSES, 1.0), **fields))
 
 
 @pytest.mark.parametrize(("rate", "is_above"), [(0.99, False), (1.02, True)])
 def test_a_rate_that_chance_may_have_raised_above_the_limit_says_so(rate, is_above):
     prices = price("a", 100, 0.98), price("b", 100, 0.98), price("c", 100, rate)
-    text = " ".join(str(report_with(*prices, _trials_lead=True)).split())
+    text = " ".join(str(report_with(*prices, trials_lead=True)).split())
     assert "needless elections a month on every side" in text
     assert ("which is not clearly above the limit of 1 a month." in text) == is_above
 
@@ -110,7 +112,7 @@ def test_only_a_measured_side_is_called_stable(is_measured):
     prices = [price("a", 100, 30), price("b", 100, 20)]
     if is_measured:
         prices.append(price("c", 100, 0.5))
-    text = " ".join(str(report_with(*prices, _trials_lead=True)).split())
+    text = " ".join(str(report_with(*prices, trials_lead=True)).split())
     assert ("Only c is stable." in text) == is_measured
 
 

@@ -273,9 +273,9 @@ def test_the_minimum_time_applies_only_if_a_time_falls_below_it(folder, faults):
     line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,rolling-upgrade"
     printed(folder, f"{line} -L heartbeat-interval=50,100 -o upgrade.db")
     with raftfast.SweepResult.open(folder / "upgrade.db") as result:
-        assert result.recommend().floors_ms.tolist() == [0, 50]
+        assert result.recommend().values.floors_ms.tolist() == [0, 50]
     with raftfast.SweepResult.open(folder / "faults.db") as result:
-        assert not result.recommend().floors_ms.any()
+        assert not result.recommend().values.floors_ms.any()
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ import pytest
 
 import raftfast
 from raftfast.sweeps import cluster_runs
+from raftfast.sweeps.columns import running_clusters
 from raftfast.sweeps.storage.lock import Lock
 from raftfast.sweeps.storage.sql_schema import text_checksum
 from tests.conftest import HAS_COMPILED
@@ -158,7 +159,7 @@ def test_the_checks_of_another_strategy_are_not_used(tmp_path):
         for strategy, is_known in (patient, True), (hasty, False):
             codes = {"any": raftfast.Scenario.of("paper", strategy=strategy).timeouts.code}
             reopened = raftfast.SweepResult(result._store, codes)
-            assert bool(reopened._measurements._known) == is_known
+            assert bool(running_clusters(reopened).measurements._known) == is_known
 
 
 @pytest.mark.parametrize(

@@ -77,14 +77,18 @@ def test_the_winner_is_checked_at_each_latency_but_only_at_its_extreme_losses():
 def test_checks_begin_at_the_last_failure_and_are_not_repeated():
     runs = ScriptedRuns(GRID, {0: UNSTABLE})
     found = recommended(GRID, runs=runs)
-    assert (found.winner, found.unstable) == (1, {0: (UNSTABLE, 0)})
+    assert (found.winner, found.stability.unstable) == (1, {0: (UNSTABLE, 0)})
     assert [point for point, _ in runs.tasks[:4]] == [2, 0, 3, 5]
     assert len(runs.tasks) == len(set(runs.tasks))
 
 
 def test_a_failure_between_the_extremes_adds_its_condition_to_all_checks():
     found = recommended(GRID, unstable=[1, 7])
-    assert (found.winner, found.stable, list(found.unstable)) == (1, {1}, [0, 2])
+    assert (found.winner, found.stability.stable, list(found.stability.unstable)) == (
+        1,
+        {1},
+        [0, 2],
+    )
 
 
 def test_a_clear_failure_rejects_the_riskier_configurations_by_bisection():
@@ -119,7 +123,7 @@ def test_a_listed_row_with_an_open_rate_is_measured_although_it_has_inherited_a_
     needless = limit(np.zeros((spec.size, 1)), column=NEEDLESS)
     runs = NearTheLimit(spec, has_stalls=True)
     found = recommended(spec, limits=[needless], runs=runs, listed=spec.size)
-    assert set(found.unstable) == set(range(137))
+    assert set(found.stability.unstable) == set(range(137))
     assert (found.limits[0].estimates.value[:137] == 1.02).all()
     assert needless.is_met.all() and not needless.estimates.value.any()  # It was only given.
 
@@ -155,14 +159,14 @@ def test_a_listed_row_is_measured_although_it_has_inherited_a_failure():
     spec = spec_of({TIMEOUT: list(range(1000, 4000, 100))})
     runs = ScriptedRuns(spec, dict.fromkeys(range(20), clearly_rated(9)))
     found = recommended(spec, runs=runs, listed=30)
-    assert set(found.unstable) == set(range(20))
+    assert set(found.stability.unstable) == set(range(20))
 
 
 def test_a_settled_rate_rejects_only_if_it_exceeds_the_limit(spikes):
     runs = ScriptedRuns(GRID, confirmed={0: rated(9.0), 3: rated(0.9)})
     found = recommended(GRID, runs=runs)
     assert found.winner == 1
-    assert found.unstable == {0: (rated(9.0), 0)}
+    assert found.stability.unstable == {0: (rated(9.0), 0)}
 
 
 @pytest.mark.parametrize(("has_stalls", "count"), [(False, 4), (True, 0)])
@@ -197,7 +201,7 @@ def test_only_the_rough_rate_next_to_the_winner_is_estimated_in_full():
     rough = rated(500, Effort.GLANCE)
     runs = ScriptedRuns(GRID, {2: rough, 5: rough}, full_checks={5: UNSTABLE})
     found = recommended(GRID, runs=runs)
-    assert [found.unstable[row].evidence for row in (0, 1)] == [rough, UNSTABLE]
+    assert [found.stability.unstable[row].evidence for row in (0, 1)] == [rough, UNSTABLE]
 
 
 def test_a_full_check_can_change_which_configuration_is_closest():
@@ -238,7 +242,7 @@ def test_the_tolerance_covers_the_extremes_from_the_lowest_latency():
     asked = []
     runs.tolerated_stall_ms = tolerating({0: 90, 2: 80}, asked).tolerated_stall_ms
     result, search = search_of(GRID, runs=runs)
-    assert with_tolerances(search, run_search(result, search, Shown())).tolerated_ms == 80
+    assert with_tolerances(search, run_search(result, search, Shown())).tolerated.winner_ms == 80
     assert asked == [(0, math.inf), (2, 90)]
 
 

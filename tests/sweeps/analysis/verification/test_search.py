@@ -17,6 +17,7 @@ from raftfast.sweeps.analysis.readings import Question
 from raftfast.sweeps.analysis.recommender import run_search
 from raftfast.sweeps.analysis.shown_rows import Shown
 from raftfast.sweeps.cluster_runs import measuring
+from raftfast.sweeps.columns import running_clusters
 from raftfast.sweeps.point_judge import PointJudge, stored_evidence
 from tests.conftest import HAS_COMPILED
 from tests.support.command import raftfast as run_command
@@ -82,13 +83,13 @@ def test_the_winner_is_as_good_as_that_of_measuring_every_point(seed):
     with raftfast.sweep(**random_sweep(random.Random(seed)), jobs=1) as result:
         found = result.recommend()
         exact = all_precise(result)
-    assert exact.is_precise.all()
-    assert found.is_precise[found.winner].all()
-    assert not found.is_precise.all()
+    assert exact.stalls.is_precise.all()
+    assert found.stalls.is_precise[found.winner].all()
+    assert not found.stalls.is_precise.all()
     assert exact.qualifies(found.winner)
     assert exact.regret(found.winner) <= exact.regret(exact.winner) + 0.02
     assert found.regret(found.winner) == pytest.approx(exact.regret(found.winner), abs=0.02)
-    assert found.is_precise[found.decision.leaders, [0, 1]].all()
+    assert found.stalls.is_precise[found.decision.leaders, [0, 1]].all()
 
 
 def test_a_rough_time_rules_out_no_point_whose_trials_are_fast(monkeypatch):
@@ -124,7 +125,7 @@ def test_a_better_leader_is_measured_only_if_it_could_raise_the_winners_regret(
         found = only_winner(result)
     assert found.winner == 0
     assert found.regret(0) == pytest.approx(regret)
-    assert found.is_precise[3].tolist() == [False, last_ms == 800]
+    assert found.stalls.is_precise[3].tolist() == [False, last_ms == 800]
 
 
 def test_hopeless_points_change_no_advice():
@@ -217,7 +218,7 @@ def test_the_only_configuration_of_a_group_must_keep_the_leases(tmp_path):
     vary = {"election-timeout": [1000, 10_000], "latency": [1, 5]}
     keys = {"clients.lease": "kubernetes", "stalls": (0.01, (100, 500)), "trials": 200, "jobs": 1}
     with raftfast.sweep("etcd", tmp_path / "s.db", vary=vary, **keys) as result:
-        assert result.recommend().lost_leases.keys() == {1}
+        assert result.recommend().stability.lost_leases.keys() == {1}
         assert [row["point"] is None for row in result.top(per="election-timeout")] == [False, True]
     text = run_command("top", "s.db", "--per", "election-timeout", cwd=tmp_path).stdout
     assert "lose too many of the clients' leases" in " ".join(text.split())
@@ -309,7 +310,7 @@ def test_lost_leases_in_one_condition_outlast_the_correction_of_a_worse_one():
     tables["sweep"] = {"election-timeout": [2000, 4000], "latency": [1, 5]}
     with raftfast.sweep(tables, jobs=1) as result:
         known = default_search(result).known
-        stable = result._measurements.judge.measure(2, Effort.ROUGH)
+        stable = running_clusters(result).measurements.judge.measure(2, Effort.ROUGH)
     known.leases.current.update({0: 0.0, 1: 0.0})
 
     def record(column, effort, per_month):
@@ -327,7 +328,7 @@ def test_a_settled_rate_does_not_decide_the_lost_leases():
     tables = {"base": {**ETCD, "clients": {"lease": "kubernetes"}}, "trials": 10}
     with raftfast.sweep({**tables, "sweep": {"election-timeout": [2000, 4000]}}, jobs=1) as result:
         known = default_search(result).known
-        stable = result._measurements.judge.measure(1, Effort.ROUGH)
+        stable = running_clusters(result).measurements.judge.measure(1, Effort.ROUGH)
     known.leases.current[0] = 1.0
     expectation = dataclasses.replace(stable.expectation, lost_leases_per_month=1.5)
     known.record((1, 0), Effort.ROUGH, msgspec.structs.replace(stable, expectation=expectation))

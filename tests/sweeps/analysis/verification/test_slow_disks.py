@@ -38,7 +38,7 @@ def test_a_winner_is_measured_precisely_although_the_other_checks_pass(monkeypat
     ) as result:
         recommendation = result.recommend()
     assert recommendation.winner == 1
-    assert 15 < recommendation.unstable[0].evidence.rate.value < 60
+    assert 15 < recommendation.stability.unstable[0].evidence.rate.value < 60
 
 
 @pytest.mark.slow
@@ -65,7 +65,7 @@ def test_a_rejected_row_has_its_worst_condition(failing, rates, monkeypatch):
     monkeypatch.setattr(questions, "RARE_RATE", math.inf)  # No real measurement replaces a rate.
     vary = {"election_ms": ["500..1000", "600..1200"], "latency_ms": list(rates)}
     with raftfast.sweep(vary=vary, **CLUSTER) as result:
-        flaws = result.recommend().unstable.values()
+        flaws = result.recommend().stability.unstable.values()
     assert [flaw.evidence.rate.value for flaw in flaws] == [50, 50]
 
 
@@ -94,7 +94,7 @@ def test_only_the_riskiest_conditions_of_a_rejected_row_are_repeated(monkeypatch
     monkeypatch.setattr(questions, "_COUNTED_MAX", 2)
     vary = {"scale": [1, 2], "nodes": [3, 5], "latency_ms": [1, 9], "loss": [0, 0.1]}
     with raftfast.sweep("paper", vary=vary, trials=20) as result:
-        flaws = result.recommend().unstable.values()
+        flaws = result.recommend().stability.unstable.values()
     assert len(repeated) == 2
     assert rated(200) in [flaw.evidence for flaw in flaws]
 

@@ -51,7 +51,7 @@ def test_reordering_values_or_keys_changes_no_recommendation(key, short_runs):
     def advice(preset, vary):
         found = recommend(preset, vary, **keys)
         rows = [(row["timeouts.scale"], row["qualifies"], row["problems"]) for row in found.rows()]
-        return found.setting, found.tolerated_ms, rows
+        return found.setting, found.tolerated.winner_ms, rows
 
     values, keys = CONDITIONS[key]
     values = random.Random(f"{SEED} {key}").sample(values, len(values))

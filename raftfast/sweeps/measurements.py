@@ -156,7 +156,7 @@ class Measurements:
             results = self.results([measuring(point, Effort.PRECISE) for point in doubtful])
         cells: dict[int, dict[str, float | None]] = {}
         for point, evidence in zip(doubtful, results, strict=True):
-            numbers = [None] * 3 if evidence.flaw else estimate_of(evidence.figures, metric)[:3]
+            numbers = [None] * 3 if evidence.flaw else estimate_of(evidence.figures, metric)
             cells[point] = dict(zip(names, numbers, strict=True))
         return cells
 

@@ -31,7 +31,7 @@ from raftfast.scenarios.systems.round_trips import round_trip_ms
 from raftfast.scenarios.variations.shared_faults import without_fault
 from .specs.spec import Spec, scenario_with_only
 from .stalling_clusters import seeded_scenario
-from .storage.meta_table import STALL_METRICS, StallRecord
+from .storage.meta_table import STALL_COLUMNS, STALL_METRICS, StallRecord
 from .storage.stall_columns import allows_rough
 from .subjects import point_subject
 
@@ -203,8 +203,10 @@ def stall_outcome(evidence: Evidence, effort: Effort) -> StallRecord | str:
 def stored_evidence(values: Sequence[float]) -> Evidence:
     """Return the evidence that has these STALL_COLUMNS."""
     fields: dict[str, Any] = {"outage_ms_per_month": 0.0}
-    for place, name in enumerate(STALL_METRICS):
-        fields |= interval_fields(name, *values[3 * place : 3 * place + 3])
+    by_column = dict(zip(STALL_COLUMNS, values, strict=False))
+    for name in STALL_METRICS:
+        low, high = by_column[f"{name}.low"], by_column[f"{name}.high"]
+        fields |= interval_fields(name, by_column[name], low, high)
     expectation = Expectation(**fields)
     low, high = expectation.interval("needless_per_month")
     rate = MonthlyRate(expectation.needless_per_month, low, high)

@@ -7,7 +7,7 @@ from dataclasses import replace
 import numpy as np
 
 from raftfast._util.type_aliases import Floats, Ints
-from raftfast.runs.long_run.evidence import Effort
+from raftfast.runs.long_run.evidence import Effort, Evidence
 from raftfast.runs.long_run.limit import NEEDLESS_MAX
 from raftfast.sweeps.cluster_runs import measuring
 from raftfast.sweeps.columns import SweepColumns, running_clusters
@@ -75,7 +75,14 @@ def _measured(result: SweepColumns, points: Sequence[int]) -> dict[int, Floats]:
     with clusters.progress(total, CLUSTERS) as progress, measurements.session(progress, total):
         evidence = measurements.results(tasks)
     return {
-        task.point: np.array(one.rate[:3] if one.replaces_leader else [np.inf] * 3)
+        task.point: _rate_and_ends(one)
         for task, one in zip(tasks, evidence, strict=True)
         if not one.error
     }
+
+
+def _rate_and_ends(evidence: Evidence) -> Floats:
+    if not evidence.replaces_leader:
+        return np.full(3, np.inf)
+    rate = evidence.rate
+    return np.array([rate.value, rate.low, rate.high])

@@ -11,6 +11,7 @@ from msgspec import structs
 
 from raftfast.errors import InputError
 from raftfast.runs.long_run.judge import ClusterJudge
+from raftfast.runs.long_run.lengthening import lengthened
 from raftfast.scenarios.keys.scaling import scaled
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import Protocol, Timeouts
@@ -23,13 +24,10 @@ from raftfast.scenarios.variations.timeout_setting import (
     TimeoutSetting,
     lease_setting,
 )
-from .bracket import SLOPE
 from .fit import SCALE, Fitted
 
 _TIMES_OF_RANGE = {"low_ms", "high_ms", "uniform_ms"}
 _ATTEMPTS = 6
-_GROWTH = (1.02, 2.0)
-"""A value that misses the limit is followed by one that is larger by a factor in this range."""
 
 
 def follows_range(scenario: Scenario) -> bool:
@@ -84,8 +82,7 @@ def with_accepted_values(
         tried.append(fitted._replace(settings=settings, saved_expectation=figures))
         if figures.needless_per_month <= limit or value == values[-1]:
             break
-        growth = (figures.needless_per_month / limit) ** (1 / SLOPE)
-        wanted = value * min(max(growth, _GROWTH[0]), _GROWTH[1])
+        wanted = lengthened(value, figures.needless_per_month, limit)
     return min(tried, key=lambda one: one.shown.needless_per_month, default=fitted)
 
 

@@ -9,9 +9,9 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from raftfast.runs.long_run.lengthening import SLOPE
+
 SCALE_MIN, SCALE_MAX = 1e-3, 1e6  # The range of timeouts.scale.
-SLOPE = 3.0
-"""Until two rates are known, the rate is assumed to fall with this power of the factor."""
 EXCESS_MAX = math.log(100)  # Cap the excess, as larger values do not help to find the root.
 _NEAR = 0.3
 """Between excesses within this distance of 0, the curve is almost straight."""

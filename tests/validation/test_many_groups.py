@@ -13,4 +13,4 @@ from validation.many_groups import STREAMS, measured_ms, predicted_ms, row
 def test_the_median_is_within_five_per_cent(streams):
     real_ms = np.median(measured_ms(streams))
     assert np.median(predicted_ms(streams)) == pytest.approx(real_ms, rel=0.05)
-    assert row(streams) in (ROOT / "docs/background/validation.md").read_text("utf-8")
+    assert row(streams) in (ROOT / "validation/RESULTS.md").read_text("utf-8")

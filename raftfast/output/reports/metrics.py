@@ -239,18 +239,23 @@ def _clause(row: Comparison, main_time: str) -> _Clause:
     metric = Metric.of(row.metric)
     if shown_words(row) == NEVER_OBSERVED:
         return _Clause(_THERE_IS if metric.is_time else _THERE_ARE, f"no {_noun(metric)}")
-    if metric.over_ms is not None or metric.winner is not None:
+    if _is_event_rate(metric):
         return _Clause(f"{_noun(metric)} occur", "{}")
     if metric.column in _SUBJECTS and (metric.quantile or metric.statistic in _MEANS):
         subject = _SUBJECTS[metric.column]
         if main_time == "unavailable_ms":  # Such a trial can have several elections.
             subject = "the first election is"
-        return _Clause(subject, _MEANS.get(metric.statistic, f"{{}} at {metric.statistic}"))
+        quantile_template = "{} at " + metric.statistic
+        return _Clause(subject, _MEANS.get(metric.statistic, quantile_template))
     if row.metric in _CLAUSES:
         return _CLAUSES[row.metric]
     if row.metric in PAIRWISE_METRICS:
         return _Clause("an election" if metric.statistic == "hazard_ratio" else "a trial is", "{}")
     return _Clause(f"{_subject(metric)} is", _size(row))
+
+
+def _is_event_rate(metric: Metric) -> bool:
+    return metric.over_ms is not None or metric.winner is not None
 
 
 def _subject(metric: Metric) -> str:
@@ -296,7 +301,7 @@ def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool =
 
 def _with_statistics(noun: str, metrics: Sequence[Metric], *, in_prose: bool) -> str:
     first = metrics[0]
-    if first.column == RATE or first.over_ms is not None or first.winner is not None:
+    if first.column == RATE or _is_event_rate(first):
         return noun
     statistics = [metric.statistic.replace("_", " ") for metric in metrics]
     is_named_time = first.column in _NAMED_TIMES
@@ -355,7 +360,8 @@ class MetricColumn:
         ]
         self.winner: int | None = None
         self.tied: list[int] = []
-        if is_tie and not all(self.marks):
+        is_any_behind = not all(self.marks)
+        if is_tie and is_any_behind:
             self.tied = [side for side, mark in enumerate(self.marks) if mark]
         if not is_tie and BEST in self.marks:
             self.winner = self.marks.index(BEST)
@@ -455,13 +461,14 @@ class SideTable:
         if first_column.winner is not None:
             sentences[0] += self._lead(first_metric)
             return TrialsFinding(" ".join(sentences[:2]), begins_with_name=True)
+        next_winner = sentences[:1]
         if 1 < len(first_column.tied) <= _TIED_MAX:
             names = [self.names[side] for side in first_column.tied]
             opening = f"{joined(names, 'or')} has {_superlatives([first_metric])}."
             opening += self._lead(first_metric)
-            return TrialsFinding(" ".join([opening, *sentences[:1]]), begins_with_name=True)
+            return TrialsFinding(" ".join([opening, *next_winner]), begins_with_name=True)
         opening = f"There is no clear winner for {listed([first_metric], in_prose=True)}."
-        return TrialsFinding(" ".join([opening, *sentences[:1]]))
+        return TrialsFinding(" ".join([opening, *next_winner]))
 
     def _lead(self, metric: str) -> str:
         """Return a sentence on the best side's lead over the reference, or else the runner-up."""
@@ -470,8 +477,7 @@ class SideTable:
         worse = [side for side in order if not column.marks[side] and column.costs[side] < math.inf]
         if not worse:
             return ""
-        reference = 0
-        loser = reference if reference in worse else worse[0]
+        loser = _REFERENCE if _REFERENCE in worse else worse[0]
         best = column.values[order[0]]
         other = column.values[loser]
         if best is None or not other:
@@ -553,7 +559,8 @@ def _may_be_best(
     # Without direct tests, the intervals of the differences from the reference decide.
     ties = direct_ties or [overlaps_best(side) for side in sides]
     tied_by_table = [side for side, is_like in is_like_best.items() if is_like and not ties[side]]
-    if tied_by_table and any(row and Metric.of(row.metric).quantile for row in rows):
+    is_percentile = any(row and Metric.of(row.metric).quantile for row in rows)
+    if tied_by_table and is_percentile:
         # With few trials beyond a percentile, even a large gap can be undecided. The tie then says
         # nothing about the order of the sides, so none is ruled out.
         return [True] * len(costs)

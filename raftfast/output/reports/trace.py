@@ -10,7 +10,7 @@ from raftfast.runs.traces.trace import Transcript
 lazy from raftfast.output.plots.timeline import draw_timeline
 from .document import Document, Figure, Lines, Medium, Report, Strong, Table
 
-_TERM = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
+_TERM_FIELDS = ("term", "at_ms", "votes_needed", "leader", "leader_at_ms", "text")
 
 
 @dataclass
@@ -30,23 +30,23 @@ class TraceReport(Report):
             rows = [
                 [str(term.number), f"{term.at_ms:.1f}", term.words()] for term in trace.summary()
             ]
-            table = Table(["term", "ms", "what happened"], rows, (-1,))
+            table = Table(["term", "ms", "what happened"], rows, left=(-1,))
         else:
             rows = [[f"{event.at_ms:.6f}", event.place(), event.words()] for event in trace.events]
-            table = Table(["ms", "server", "event"], rows, (1, 2))
+            table = Table(["ms", "server", "event"], rows, left=(1, 2))
         finding = Strong(timeline(trace).finding)
         return Document([[finding], [table] if rows else [], self.repeat(medium)], [trace.heading])
 
     def json(self) -> object:
-        terms = {"summary": [term.to_dict() for term in self.transcript.summary()]}
-        if self.has_terms:
-            return {**self.transcript.to_dict(), **terms}
-        return self.transcript.to_dict()
+        if not self.has_terms:
+            return self.transcript.to_dict()
+        terms = [term.to_dict() for term in self.transcript.summary()]
+        return {**self.transcript.to_dict(), "summary": terms}
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         if self.has_terms:
             terms = (term.to_dict() for term in self.transcript.summary())
-            return _TERM, [[term[name] for name in _TERM] for term in terms]
+            return _TERM_FIELDS, [[term[name] for name in _TERM_FIELDS] for term in terms]
         names = [field.name for field in fields(TraceEvent)]
         return names, [list(map(_cell, astuple(event))) for event in self.transcript.events]
 

@@ -58,24 +58,23 @@ def version_table(
         has_subjects = any(versions[index].subject for index in shown)
         headings.append("subject" if has_subjects else "edit")
 
+    labels = [*(versions[index].name for index in shown), _OVERALL, _INTERVAL]
     rows: list[Sequence[str]] = []
     for name in names:
         by_metric = {trend.metric: trend for trend in trends if trend.name == name}
-        labels = [*(versions[index].name for index in shown), _OVERALL, _INTERVAL]
         columns = [_metric_column(by_metric.get(metric), versions, shown) for metric in metrics]
         if has_guards:
             columns.append(_guard_column(guards.get(name, ()), shown))
         if has_remarks:
             columns.append(_Column(remarks[name]))
-        rows.append([Strong(name), *([""] * len(headings))])
+        if name != names[0]:  # To save a line, the name of the first scenario is in the header.
+            rows.append([Strong(name), *([""] * len(headings))])
         cells_by_row = zip(*(column.cells for column in columns), strict=True)
         for label, cells in zip(labels, cells_by_row, strict=True):
             if any(cells):
                 rows.append([label, *cells])
-    # To save a line, the name of the first scenario moves into the header.
-    (first_name, *_), *body = rows
     text_columns = (0, -1) if has_remarks else (0,)
-    return Table([first_name, *headings], body, left=text_columns, is_prose=has_remarks)
+    return Table([Strong(names[0]), *headings], rows, left=text_columns, is_prose=has_remarks)
 
 
 def _remark(version: Version, name: str) -> str:
@@ -138,14 +137,16 @@ def total_change(trend: Trend, versions: Sequence[Version]) -> ChangeCells:
         return ChangeCells()
     if not trend.is_comparable:
         return ChangeCells("the faults differ")
-    if first in trend.bounds or (last in trend.bounds and last.value <= first.value):
+    is_last_bound = last in trend.bounds
+    is_direction_unknown = is_last_bound and last.value <= first.value
+    if first in trend.bounds or is_direction_unknown:
         return ChangeCells("?")
     interval = UNKNOWN
     if trend.total:
         # `as_changes` converts the ratio's interval to the metric's unit.
         interval = as_changes(first.value, trend.total.ratio_ci95) or trend.total.ci95
     cells = relative_change(trend.metric, first.value, last.value, interval)
-    if last in trend.bounds:
+    if is_last_bound:
         cells = ChangeCells(f"at least {cells.change}")
     latest = versions[last.version]
     if latest is not versions[-1]:

@@ -1,6 +1,6 @@
 """The report on strategies that were compared within each of several conditions."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import Any
 
@@ -47,10 +47,10 @@ class ConditionsReport(Report):
             facts = [line for line in report.described() if line not in common_facts]
             notes = [note for note in report.notes() if note not in common_notes]
             results = [item for item in chain(*others) if not isinstance(item, Topic)]
-            title = Strong(condition) if medium.is_terminal else Topic(condition)
-            if not medium.is_terminal:  # Markdown has no topics.
-                facts.insert(0, f"With {condition}:")
-            sections.append([title, *facts, *risks, *results, *notes])
+            title: list[Item] = [Strong(condition)]
+            if not medium.is_terminal:
+                title = [Topic(condition), f"With {condition}:"]  # Markdown has no topics.
+            sections.append([*title, *facts, *risks, *results, *notes])
         if not medium.is_terminal:  # A page has one headline.
             verdicts = [" ".join(verdicts)]
         ending = [[Topic("Notes"), *common_notes], self.repeat(medium)]
@@ -68,7 +68,7 @@ class ConditionsReport(Report):
         return list(rows[0]), [list(row.values()) for row in rows]
 
     def files(self) -> Mapping[str, str]:
-        return dict(chain(*(report.files().items() for report in self._reports.values())))
+        return _merged(report.files() for report in self._reports.values())
 
     def figure(self) -> Figure:
         title = f"The strategies in each of {counted(len(self._reports), 'condition')}"
@@ -93,7 +93,7 @@ class ConditionsReport(Report):
             report.running_rows() if are_running else report.trial_rows()
             for report in reports.values()
         ]
-        estimates = dict(chain(*(ranking.estimates.items() for ranking in rankings)))
+        estimates = _merged(ranking.estimates for ranking in rankings)
         if not are_running:  # The conditions share their panels, so they need the same metrics.
             metrics = list(estimates[self.compared.reference])
             estimates = {
@@ -115,6 +115,10 @@ class ConditionsReport(Report):
             heading="",
             is_ranking=False,
         )
+
+
+def _merged[Value](mappings: Iterable[Mapping[str, Value]]) -> dict[str, Value]:
+    return {name: value for mapping in mappings for name, value in mapping.items()}
 
 
 def _common[Line](lines_of_each: Sequence[Sequence[Line]]) -> list[Line]:

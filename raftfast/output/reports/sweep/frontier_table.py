@@ -1,6 +1,6 @@
 """The table of `raftfast top --frontier`."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from raftfast._util.wording import ROUGH_MARK, joined
 from raftfast.output.reports.document import CodeText, Item, Table
@@ -23,14 +23,15 @@ def frontier_sections(ranking: BestPoints, landmarks: Landmarks) -> list[Sequenc
     rows: list[PointRow] = []
     group_values = []
     for group, dominated in zip(ranking.groups, landmarks.dominated, strict=True):
-        both = [*group.rows, *dominated]
-        rows += sorted(both, key=lambda row: row[ranking.by], reverse=ranking.largest)
-        group_values += [group.values] * len(both)
+        listed = [*group.rows, *dominated]
+        rows += sorted(listed, key=lambda row: row[ranking.by], reverse=ranking.largest)
+        group_values += [group.values] * len(listed)
 
-    columns = {
-        key: column_cells([one[key] for one in group_values], key=key) for key in ranking.per
-    }
-    for key in _configuration_keys(ranking, rows):
+    common = common_values(ranking, rows)
+    columns = {}
+    for key in ranking.per:
+        columns[key] = column_cells([values[key] for values in group_values], key=key)
+    for key in _configuration_keys(ranking, common):
         columns[key] = column_cells([row[key] for row in rows], key=key)
     key_count = len(columns)
     # The conditions are left out, because the two columns may come from different ones.
@@ -46,7 +47,7 @@ def frontier_sections(ranking: BestPoints, landmarks: Landmarks) -> list[Sequenc
     spare = [point_column] if key_count > _KEYS_BESIDE_POINT else []
     table = Table(header, cells, left=(0,), spare=spare, keys=range(1, key_count + 1))
 
-    title, notes = heading_and_notes(ranking, common_values(ranking, rows))
+    title, notes = heading_and_notes(ranking, common)
     has_rough_cells = any(cell.startswith(ROUGH_MARK) for row in cells for cell in row)
     if has_rough_cells:
         notes += [ROUGH_CELLS, _LUCKY] if landmarks.winners else [ROUGH_CELLS]
@@ -55,8 +56,7 @@ def frontier_sections(ranking: BestPoints, landmarks: Landmarks) -> list[Sequenc
     return [title, [table], notes]
 
 
-def _configuration_keys(ranking: BestPoints, rows: Sequence[PointRow]) -> list[str]:
-    common = common_values(ranking, rows)
+def _configuration_keys(ranking: BestPoints, common: Collection[str]) -> list[str]:
     keys = [key for key in ranking.settings if key not in common]
     return [key for key in keys if not (ranking.has_configurations and is_condition(key))]
 
@@ -71,9 +71,11 @@ def _figures(column: str, rows: Sequence[PointRow]) -> list[str]:
 
 
 def _mark(row: PointRow, landmarks: Landmarks) -> str:
-    mark = "x" if landmarks.breaks_limit(row) else ""
+    mark = ""
     if row["point"] in landmarks.winners:
         mark = ">"
+    elif landmarks.breaks_limit(row):
+        mark = "x"
     return f"{mark:1} now" if row["point"] in landmarks.current else mark
 
 
@@ -84,7 +86,7 @@ def _legend(rows: Sequence[PointRow], landmarks: Landmarks) -> list[str]:
     if any(map(landmarks.breaks_limit, rows)):
         limits = joined([limit.text for limit in landmarks.limits])
         sentences.append(f"x marks the rows that do not meet {limits}.")
-    dominated = {row["point"] for rows in landmarks.dominated for row in rows}
+    dominated = {row["point"] for group in landmarks.dominated for row in group}
     candidates = {"recommended": landmarks.winners, "current": landmarks.current}
     if kinds := [kind for kind, points in candidates.items() if not dominated.isdisjoint(points)]:
         verb = "setting is" if len(kinds) == 1 else "settings are"

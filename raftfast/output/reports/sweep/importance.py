@@ -66,12 +66,15 @@ class ImportanceReport(Report):
         caption = Caption(largest_effect(ranking), self.facts, notes=self.plot_notes)
         if sentence := _stability_sentence(ranking):
             caption = caption.with_note(sentence)
-        unit = "ms" if Metric.of(ranking.by).is_time else ""
-        if _is_relative(ranking) or is_rate(ranking.by):
-            unit = "%" if _is_relative(ranking) else "percentage points"
         label = f"change of {ranking.by} from the best value to the worst"
-        bars = [_bar(ranking, effect) for effect in _measured(ranking)]
-        return draw_effects(bars, f"{label} ({unit})" if unit else label, caption)
+        if _is_relative(ranking):
+            label += " (%)"
+        elif is_rate(ranking.by):
+            label += " (percentage points)"
+        elif Metric.of(ranking.by).is_time:
+            label += " (ms)"
+        bars = [_bar(ranking.by, effect) for effect in _measured(ranking)]
+        return draw_effects(bars, label, caption)
 
     def document(self, medium: Medium = Medium.MARKUP) -> Document:
         last = self.unfinished if medium.is_terminal else self.repeat(medium)
@@ -85,14 +88,15 @@ class ImportanceReport(Report):
         return header, [_csv_row(effect) for effect in self.ranking.effects]
 
 
-def _bar(ranking: Importance, effect: Effect) -> Bar:
+def _bar(by: str, effect: Effect) -> Bar:
     """Return an effect in the unit of the table."""
-    factor = 100 if is_rate(ranking.by) else 1
-    numbers = [None if x is None else factor * x for x in (effect.difference, *effect.ci95)]
     if effect.relative:
         ratios = effect.relative.ratio, *effect.relative.ci95
-        numbers = [None if ratio is None else 100 * (ratio - 1) for ratio in ratios]
-    value, low, high = numbers
+        value, low, high = (None if ratio is None else 100 * (ratio - 1) for ratio in ratios)
+    else:
+        factor = 100 if is_rate(by) else 1
+        changes = effect.difference, *effect.ci95
+        value, low, high = (None if change is None else factor * change for change in changes)
     label = "+".join(map(key_label, effect.best))
     best, worst = _best_and_worst(effect)
     text = f"{label}: best {best}, worst {worst}" if worst else label
@@ -121,8 +125,10 @@ def _csv_row(effect: Effect) -> list[Any]:
 
 
 def _ratio_cells(relative: Ratio | None) -> list[float | None]:
+    if relative is None:
+        return [None] * len(_RELATIVE_FIELDS)
     # `most` is the largest ratio among the pairs of points that clearly exceed the average.
-    return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
+    return [relative.ratio, *relative.ci95, relative.most]
 
 
 def sections(ranking: Importance, suggested: Collection[str] = ()) -> list[Sequence[Item]]:
@@ -280,7 +286,7 @@ def _ratio_interval(relative: Ratio) -> str:
         return ""
     if relative.ratio >= _DOUBLE:
         return between(relative.ci95, 1, "")
-    percentages = [end and 100 * (end - 1) for end in relative.ci95]
+    percentages = [None if end is None else 100 * (end - 1) for end in relative.ci95]
     return between(percentages, 1, " %")
 
 

@@ -27,6 +27,7 @@ _NEAR_MEDIAN = np.outer([-1, 1], 0.5 ** np.arange(0.5, 30, 0.5)).ravel()
 _RETRANSMIT_MIN_MS = c.RETRANSMIT_MIN_NS / NS_PER_MS
 _LOSS_MIN = 1e-12
 _SECOND_LOSSES = 4  # The loss of any of this many packets makes TCP wait for its timer.
+_SINGLE_WAITS = 1.4  # A second loss at least doubles the wait of TCP's timer.
 _SLOW_TRIPS = 0.1  # The sampled silences stand for all round trips but this slowest fraction.
 
 
@@ -187,14 +188,20 @@ def _thin_silences(grid: DelayGrid, stream: Stream, loss: float, wait: Floats) -
     """Like `_backoff_silences`, for a thin connection whose timer has this first `wait`."""
     lengths_ns, per_ns = sampled_silences(stream, loss)
     cell_ns = grid.cell_ms * NS_PER_MS
-    cells = np.minimum(np.rint(lengths_ns / cell_ns).astype(int), wait.size - 1)
-    silences = np.bincount(cells, per_ns * cell_ns, wait.size)
+    # Each silence is divided between its two nearest cells, as it may barely exceed a timeout.
+    shorter, excess = np.divmod(np.minimum(lengths_ns / cell_ns, wait.size - 1), 1)
+    cells = np.minimum([shorter, shorter + 1], wait.size - 1).astype(int)
+    shares = np.array([1 - excess, excess])
+    silences = np.bincount(cells.ravel(), (shares * per_ns * cell_ns).ravel(), wait.size)
     # The first wait includes a round trip, which can be a spike. It follows a heartbeat interval.
     slow_waits = -np.diff(np.minimum(sums_from(wait), _SLOW_TRIPS), append=0)
     slow_waits[-grid.phases - 1] += slow_waits[-grid.phases :].sum()
     waits_per_cell = _SECOND_LOSSES * loss**2 / grid.phases
     silences[grid.phases :] += waits_per_cell * slow_waits[: -grid.phases]
-    silences[: 2 * grid.phases + 1] = 0  # These follow a single loss, which the delay has.
+    # The delay has the silences after a single loss, which the timer or the next heartbeat ends.
+    first_wait_ms = _RETRANSMIT_MIN_MS + stream.round_trip_ns / NS_PER_MS
+    repair_cells = min(math.ceil(_SINGLE_WAITS * first_wait_ms / grid.cell_ms), grid.phases)
+    silences[: grid.phases + repair_cells + 1] = 0
     return np.asarray(silences, dtype=float)
 
 

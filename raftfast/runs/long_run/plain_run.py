@@ -171,7 +171,10 @@ class PlainRun:
 
         `size` is the number of crashes in a sample of the estimate that is about as precise.
         """
-        months = min(months, self.affordable_months)
+        months_max = self.affordable_months
+        if months_max < QUIET_MONTHS <= _OVERRUN_MAX * months_max:
+            months_max = QUIET_MONTHS  # A conclusive run is worth the overrun.
+        months = min(months, months_max)
         count = min(max(math.floor(months / _TRIAL_MONTHS), trials_min), _TRIALS_MAX)
         arguments = months, count, max(size // _CRASHES_PER_ELECTION, _ELECTIONS_MIN)
         if arguments not in self._tallies:

@@ -25,7 +25,7 @@ from raftfast.statistics.metric import FAILOVERS
 from raftfast.sweeps.cluster_runs import Task, measuring
 from raftfast.sweeps.columns import running_clusters
 from raftfast.sweeps.point_judge import PointJudge
-from raftfast.sweeps.storage.stall_columns import lacks_code
+from raftfast.sweeps.storage.stall_columns import allows_rough, lacks_code
 from raftfast.sweeps.sweep_clusters import CLUSTERS
 lazy from raftfast.sweeps.results import SweepResult
 
@@ -65,7 +65,9 @@ def with_group_clusters(
     is_single = len(groups) == 1 and suspects.items() <= groups[0].items()
     stalls = result.table.stalls
     points = [point for group in groups for point in group.values()]
-    is_stored = not stalls.is_final and all(point in stalls.contenders for point in points)
+    # If the columns are precise, they stand in for the measurements, but lack the outages.
+    has_whole_measurements = allows_rough(spec) and not stalls.is_final
+    is_stored = has_whole_measurements and all(point in stalls.contenders for point in points)
     size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH_SIZE)
     if is_single:
         size = sample_size(faults, compared.trials)

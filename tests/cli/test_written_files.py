@@ -263,3 +263,10 @@ def test_a_results_file_with_such_a_name_resumes():
     os.rename("a.db", "x.csv")
     done = run(*REPORTS["sweep"].split()[:-1], "40", "-o", "x.csv", "--samples", cwd=".")
     assert done.returncode == 0 and "80 trials" in done.stdout
+
+
+@pytest.mark.slow
+def test_a_sweep_draws_its_plot_although_stdout_was_closed():
+    sweep = "raftfast sweep paper -P latency=1..40 -L nodes=3,5,7 -n 20"
+    in_shell(f"{sweep} --format csv --plot a.svg | head -1")
+    assert Path("a.svg").stat().st_size

@@ -174,6 +174,16 @@ def test_top_has_the_figures_that_a_comparison_cannot_measure_without_the_code()
     assert "at most 1 needless election a month" in output("top s.db")
 
 
+@compiled
+def test_stalls_stay_out_of_the_trials_that_judged_the_winner():
+    fault = {"scenario": ["rolling-restart"], "election-timeout": [2000, 3000]}
+    metric, row = saved_row("etcd", fault, stalls=(2880, (100, 800)))
+    assert raftfast.run("best.toml")[metric] == row[metric]
+    _, line, _ = Path("best.toml").read_text().split("`")
+    assert "--stalls 2880/day" in line
+    assert "needless elections" in output(line.removeprefix("raftfast "))
+
+
 def test_python_cannot_save_without_a_recommendation():
     points = raftfast.sweep("paper", vary={"nodes": [3, 5]}, trials=5)
     with points, pytest.raises(InputError, match="no winner to save"):

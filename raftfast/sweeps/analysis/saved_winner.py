@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from raftfast._util.command_lines import command_line
+from raftfast._util.toml import inline
 from raftfast._util.wording import joined
 from raftfast.runs.long_run.crashes import plain_events
 from raftfast.runs.long_run.events import event_tables, is_stall
@@ -33,11 +34,13 @@ def winner_file(
     `is_judged_running` says that the recommendation quotes the running cluster, and not the trials.
     """
     options = []
-    if faults is not None:
+    if faults is not None and not is_judged_running:
+        options += _fault_options(faults)  # As events, they would also hit the trials.
+    elif faults is not None:
         crashes_per_month = faults.crashes_of(scenario)
         scenario = _with_faults(scenario, faults)
         by_default = choose_faults([scenario])
-        if is_judged_running and not (by_default and by_default.leads):
+        if not (by_default and by_default.leads):
             options += ["--crashes", f"{crashes_per_month:g}/month"]
     tables = short_tables(scenario, scenario.to_dict())
     strategy = scenario.timeouts.strategy or ""
@@ -50,6 +53,18 @@ def winner_file(
     command = command_line(["raftfast", "run", Path(path).name, *options])
     comment = [f"The winner of a sweep{where}.", f"`{command}` repeats its figures."]
     return file_text(tables, comment, path)
+
+
+def _fault_options(faults: Faults) -> list[str]:
+    """Return the options of `run` for the stalls and crashes that were given as options."""
+    options = []
+    if (pauses := faults.pauses) is not None and faults.are_stalls_given:
+        options += ["--stalls", f"{pauses.per_day:.12g}/day"]
+        if pauses.per_day:
+            options += ["--stall-ms", inline(with_absolute_paths(EVENTS, pauses.for_ms, Path()))]
+    if faults.are_crashes_given:
+        options += ["--crashes", f"{faults.crashes_per_month:.12g}/month"]
+    return options
 
 
 def _with_faults(scenario: Scenario, faults: Faults) -> Scenario:

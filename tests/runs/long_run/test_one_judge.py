@@ -112,7 +112,7 @@ def test_a_sweep_adds_the_elections_of_stalls_and_of_spikes():
     with raftfast.sweep("logcabin", vary=vary, **keys) as points:
         advice = points.recommend(where=f"{RATE}<=8")
     assert advice.setting == {"electionTimeoutMilliseconds": 3000}
-    assert 9 < advice.unstable[0].evidence.rate.value < 16
+    assert 9 < advice.stability.unstable[0].evidence.rate.value < 16
 
 
 @pytest.mark.parametrize("loss", [0.1, 0.2])

@@ -1,10 +1,13 @@
 """Ordinary clusters at the edges of the estimate's methods get the rate of a plain run."""
 
+import re
+
 import pytest
 
 import raftfast
 from raftfast.runs.long_run.stalls import distribution_stall_rate
 from raftfast.scenarios.values.distributions import Distribution
+from tests.support.command import raftfast as command
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="simulates years")
 
@@ -42,3 +45,15 @@ def test_frequent_pauses_with_a_tail_are_measured(who):
 def test_frequent_short_partitions_are_measured_within_the_overrun():
     partitions = {"do": "partition", "groups": "random", "every_ms": "5 min", "for_ms": 300}
     assert raftfast.run("etcd", trials=10, event=[partitions]).expectation.needless_per_month < 1
+
+
+@pytest.mark.slow
+def test_a_generated_limit_is_about_twice_the_upper_end_of_the_rate(tmp_path):
+    """The smallest sample of these pauses has an interval that is three times too wide."""
+    pauses = '{ do = "pause", who = 1, every_ms = "2 h", for_ms = "1000..14000" }'
+    (tmp_path / "tikv.toml").write_text(f'preset = "tikv"\nnodes = 3\nevent = [{pauses}]')
+    assert command("init", "--check", "tikv.toml", cwd=tmp_path).returncode == 0
+    check = (tmp_path / "raftfast.toml").read_text()
+    limit = float(re.search(r'needless_per_month = "<= ([\d.]+)"', check)[1])
+    _, high = raftfast.run(tmp_path / "tikv.toml").expectation.interval("needless_per_month")
+    assert high < limit < 3 * high

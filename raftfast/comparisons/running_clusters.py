@@ -10,7 +10,12 @@ from raftfast._util.result_parts import parts_of
 from raftfast._util.type_aliases import Progress
 from raftfast.runs.long_run import precision as precisions
 from raftfast.runs.long_run.cluster import RunningCluster
-from raftfast.runs.long_run.events import event_names, is_stall, survivable, unsurvivable_events
+from raftfast.runs.long_run.events import (
+    event_names,
+    is_replaceable,
+    survivable,
+    unsurvivable_events,
+)
 from raftfast.runs.long_run.evidence import FlawReason
 from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.limit import NEEDLESS_MAX, Excused
@@ -83,7 +88,7 @@ def excusing_unsurvivable(
         event
         for name in totals
         for event in unsurvivable_events(scenarios[name], longest_ms)
-        if faults.pauses is None or not is_stall(event)
+        if faults.pauses is None or not is_replaceable(event)
     ]
     if not events:
         return compared

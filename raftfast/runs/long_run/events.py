@@ -61,6 +61,11 @@ def is_stall(event: Event) -> bool:
     return event.every_ms is not None and event.for_ms is not None and event.do in STALLS
 
 
+def is_replaceable(event: Event) -> bool:
+    """Return whether given stalls replace an event. They say nothing about one bad member."""
+    return is_stall(event) and isinstance(event.who, str)
+
+
 def is_instant(event: Event) -> bool:
     """Return whether an event hands over or repairs, and so leaves nothing to be undone."""
     return event.do in _INSTANT
@@ -157,7 +162,7 @@ def running_events(
     events = scenario.scenario.event
     kept = [event for event in events if event.every_ms is not None]
     if omits_stalls:
-        kept = [event for event in kept if event.do not in STALLS]
+        kept = [event for event in kept if not is_replaceable(event)]
     if not needs_event_run(kept):  # The estimate needs only the rate of the leader's crashes.
         kept = list(filter(is_own_fault, kept))
     kept += lasting_events(events)

@@ -8,7 +8,7 @@ from raftfast._util.command_lines import command_line
 from raftfast._util.toml import inline
 from raftfast._util.wording import joined
 from raftfast.runs.long_run.crashes import plain_events
-from raftfast.runs.long_run.events import event_tables, is_stall
+from raftfast.runs.long_run.events import event_tables, is_replaceable
 from raftfast.runs.long_run.faults import Faults
 from raftfast.runs.long_run.own_faults import choose_faults
 from raftfast.runs.long_run.stalls import pause_table
@@ -71,7 +71,7 @@ def _with_faults(scenario: Scenario, faults: Faults) -> Scenario:
     """State as events the stalls and crashes that were given as options."""
     crashes_per_month = faults.crashes_of(scenario)
     if (pauses := faults.pauses) is not None:
-        events = [table for table, event in event_tables(scenario) if not is_stall(event)]
+        events = [table for table, event in event_tables(scenario) if not is_replaceable(event)]
         if pauses.per_day:
             for_ms = with_absolute_paths(EVENTS, pauses.for_ms, Path())
             events.append(pause_table(pauses.per_day, for_ms))

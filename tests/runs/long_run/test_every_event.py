@@ -33,6 +33,7 @@ TRANSFERS = {"do": "transfer", "every_ms": "90 days"}
 SPLITS = {"do": "partition", "groups": "random", "every_ms": "1 day", "for_ms": "200..1500"}
 LONG_SPLITS = SPLITS | {"every_ms": "5 days", "for_ms": "30 s"}
 EACH_SERVER = [PAUSES | {"who": server, "for_ms": "100..2500"} for server in range(3)]
+ISOLATIONS = PAUSES | {"do": "isolate", "who": 0, "for_ms": "1500..4000"}
 COSTLY = {"do": "block", "from": 1, "to": 2, "every_ms": "5 s", "for_ms": "2 s"}
 LASTING = {"do": "isolate", "who": 2, "at_ms": 100_000}
 
@@ -342,3 +343,31 @@ def test_the_rate_of_any_events_agrees_with_plain_runs(seed):
     # Other events change how often a named server leads when it crashes.
     doubt = 0.3 + 0.1 * changes.mean() / 8 + 3 * needless.std(ddof=1) / math.sqrt(8)
     assert figures(scenario).needless_per_month == pytest.approx(needless.mean(), abs=doubt)
+
+
+@slow
+@pytest.mark.parametrize("stalls", ["0/day", "1/day --stall-ms 100..200"])
+def test_given_stalls_keep_those_of_a_bad_member(stalls):
+    save(ISOLATIONS, PAUSES | {"for_ms": "20 s"}, preset="etcd-3.4")
+    _, report = run(f"run cluster.toml -n 100 --stalls {stalls}")
+    assert "come mostly from the isolations of server 0" in report
+    assert "no stalls" not in report
+    _, report = run(f"compare cluster.toml -L election-timeout=1000,5000 --stalls {stalls}")
+    assert "come mostly from the isolations of server 0" in report
+    _, report = run(f"tune cluster.toml --stalls {stalls}")
+    assert 3000 <= int(re.search(r"Use (\d+) ms", report)[1]) <= 4000
+
+    timeouts = "-L election-timeout=500,1000,5000"
+    _, report = run(f"sweep cluster.toml {timeouts} -n 300 --stalls {stalls} --save best.toml")
+    assert "Use election-timeout = 5000" in report
+    saved = Scenario.of("best.toml").scenario.event
+    assert [event.who for event in saved] == ([(0,)] if stalls == "0/day" else [(0,), "leader"])
+
+
+@slow
+def test_a_ranking_with_given_stalls_keeps_those_of_a_bad_member():
+    save(ISOLATIONS, preset="etcd-3.4")
+    options = "--strategy uniform --fixed-parameters --no-verify --stalls 1/day --stall-ms 100..200"
+    _, report = run(f"rank cluster.toml {options}")
+    assert 3000 <= int(re.search(r"election-timeout = (\d+)", report)[1]) <= 4000
+    assert "replaces" not in report

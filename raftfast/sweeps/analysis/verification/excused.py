@@ -12,7 +12,7 @@ from dataclasses import replace
 import numpy as np
 
 from raftfast._util.type_aliases import Ints
-from raftfast.runs.long_run.events import is_stall, is_unsurvivable
+from raftfast.runs.long_run.events import is_replaceable, is_unsurvivable
 from raftfast.runs.long_run.evidence import Effort
 from raftfast.runs.long_run.faults import Faults
 from raftfast.scenarios.schema import Event
@@ -32,7 +32,7 @@ def excusable_events(spec: Spec, setup: Setup, faults: Faults | None) -> list[Ev
     points = setup.grid.points.max(axis=0).tolist()
     events = [event for _, own in points_faults(spec, points) for event in own]
     if faults and faults.pauses:  # The given stalls have replaced the scenario's.
-        events = [event for event in events if not is_stall(event)]
+        events = [event for event in events if not is_replaceable(event)]
     return [event for event in events if is_unsurvivable(event, setup.dominance.longest_ms)]
 
 

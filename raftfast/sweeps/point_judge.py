@@ -201,8 +201,8 @@ def stall_outcome(evidence: Evidence, effort: Effort) -> StallRecord | str:
 
 
 def stored_evidence(values: Sequence[float]) -> Evidence:
-    """Return the evidence that has these STALL_COLUMNS."""
-    fields: dict[str, Any] = {"outage_ms_per_month": 0.0}
+    """Return the evidence that has these STALL_COLUMNS. Its time without a leader is unknown."""
+    fields: dict[str, Any] = {"outage_ms_per_month": math.nan}
     by_column = dict(zip(STALL_COLUMNS, values, strict=False))
     for name in STALL_METRICS:
         low, high = by_column[f"{name}.low"], by_column[f"{name}.high"]

@@ -63,11 +63,6 @@ def with_group_clusters(
     if faults is None:
         return compared
     is_single = len(groups) == 1 and suspects.items() <= groups[0].items()
-    stalls = result.table.stalls
-    points = [point for group in groups for point in group.values()]
-    # If the columns are precise, they stand in for the measurements, but lack the outages.
-    has_whole_measurements = allows_rough(spec) and not stalls.is_final
-    is_stored = has_whole_measurements and all(point in stalls.contenders for point in points)
     size = max(precisions.DEFAULT.size // len(groups), precisions.ROUGH_SIZE)
     if is_single:
         size = sample_size(faults, compared.trials)
@@ -76,7 +71,8 @@ def with_group_clusters(
     else:
         progress = None  # A plain function counts only groups.
     with running_clusters(result).measurements.session(progress):
-        clusters = _measured(result, groups, faults, None if is_stored else size)
+        stored = _stored(result, groups, faults)
+        clusters = stored or _measured(result, groups, faults, size)
         (suspected,) = _measured(
             result, [{} if is_single else suspects], faults, precisions.ROUGH_SIZE
         )
@@ -84,7 +80,7 @@ def with_group_clusters(
         compared = with_running(compared, running_sides(by_group[0], faults, clusters[0]))
         running = parts_of(excusing_unsurvivable(compared, by_group[0], faults, jobs)).running
     else:
-        averaged, count = _averages(clusters, shares_seed=is_stored)
+        averaged, count = _averages(clusters, shares_seed=stored is not None)
         # A stuck cluster has a capped time and no elections, which would improve an average.
         stuck = _stuck_outside_averages(suspected, averaged)
         stuck_points = {value: suspects[value] for value in stuck}
@@ -96,6 +92,22 @@ def with_group_clusters(
     }
     not_measured = {**running.not_measured, **without_code}
     return with_running(compared, replace(running, not_measured=not_measured))
+
+
+def _stored(
+    result: SweepResult, groups: Sequence[Points], faults: Faults
+) -> list[dict[str, RunningCluster]] | None:
+    """Return the sweep's own measurements of these points, if they have all figures."""
+    stalls = result.table.stalls
+    points = {point for group in groups for point in group.values()}
+    # A sweep with many trials gets a larger sample for its comparison.
+    if not (allows_rough(stalls.spec) and points <= stalls.contenders.keys()):
+        return None
+    clusters = _measured(result, groups, faults, size=None)
+    figures = [cluster.expectation for group in clusters for cluster in group.values()]
+    # The columns of a sweep can stand in for its measurements, but have fewer figures.
+    lacks_outages = any(one and math.isnan(one.outage_ms_per_month) for one in figures)
+    return None if lacks_outages else clusters
 
 
 def _measured(

@@ -138,19 +138,27 @@ class PointJudge:
     def _measure(self, scenario: Scenario, effort: Effort, limit: float) -> Evidence:
         cluster = self._running(scenario)
         times_failovers = effort in (Effort.ROUGH, Effort.PRECISE)
-        assumes_stalls = not (self.has_stalls and any(map(is_stall, cluster.scenario.event)))
+        has_stalls = self.has_stalls and any(map(is_stall, cluster.scenario.event))
+        if times_failovers:
+            # The assumed pauses would make these trials many times slower, so they are added below.
+            stalls = None
+            screens_leaders = False
+            rejects_above = _REJECTED_PER_MONTH
+        else:
+            stalls = None if has_stalls else assumed_stalls(cluster)
+            screens_leaders = effort <= Effort.COUNT or not self.has_stalls
+            rejects_above = math.inf
         judge = ClusterJudge(
             cluster,
             (self.faults or OWN).crashes_of(scenario),
             effort,
-            # The assumed pauses would make the trials that time the failovers many times slower.
-            stalls=assumed_stalls(cluster) if assumes_stalls and not times_failovers else None,
-            screens_leaders=effort <= Effort.COUNT or not (times_failovers or self.has_stalls),
-            rejects_above=_REJECTED_PER_MONTH if times_failovers else math.inf,
+            stalls=stalls,
+            screens_leaders=screens_leaders,
+            rejects_above=rejects_above,
             jobs=self._jobs,
         )
         evidence = judge.measure(limit)
-        lacks_pauses = assumes_stalls and times_failovers
+        lacks_pauses = times_failovers and not has_stalls
         if evidence.flaw or not lacks_pauses or _tolerates_short_pause(cluster):
             return evidence
         paused = self._measure(scenario, Effort.GLANCE, limit)

@@ -188,3 +188,13 @@ def test_python_cannot_save_without_a_recommendation():
     points = raftfast.sweep("paper", vary={"nodes": [3, 5]}, trials=5)
     with points, pytest.raises(InputError, match="no winner to save"):
         points.recommend().save("best.toml")
+
+
+@compiled
+def test_saving_names_a_file_of_lengths_that_is_gone():
+    Path("pauses.csv").write_text("pause_ms\n120\n400\n")
+    output(f"sweep {SMALL} --stalls 1/day --stall-ms pauses.csv -o points.db")
+    Path("pauses.csv").unlink()
+    error = output("top points.db --save best.toml", code=2)
+    assert "pauses.csv: no such file; the saved scenario needs this file" in error
+    assert not Path("best.toml").exists()

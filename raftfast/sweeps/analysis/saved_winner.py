@@ -5,11 +5,13 @@ from pathlib import Path
 from typing import Any
 
 from raftfast._util.command_lines import command_line
+from raftfast._util.error_messages import Origin
 from raftfast._util.toml import inline
 from raftfast._util.wording import joined
+from raftfast.errors import InputError
 from raftfast.runs.long_run.crashes import plain_events
 from raftfast.runs.long_run.events import event_tables, is_replaceable
-from raftfast.runs.long_run.faults import Faults
+from raftfast.runs.long_run.faults import Faults, LeaderPauses
 from raftfast.runs.long_run.own_faults import choose_faults
 from raftfast.runs.long_run.stalls import pause_table
 from raftfast.scenarios.keys.notation import as_typed
@@ -19,6 +21,7 @@ from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import EVENTS
 from raftfast.scenarios.short_file import file_text, short_tables
 from raftfast.scenarios.strategies.named_strategies import CODE_FILE, is_code, without_hash
+from raftfast.scenarios.values.distributions import parse
 
 
 def winner_file(
@@ -35,13 +38,16 @@ def winner_file(
     """
     options = []
     if faults is not None and not is_judged_running:
-        options += _fault_options(faults)  # As events, they would also hit the trials.
+        # As events, the faults would also hit the trials.
+        options += _stall_options(faults)
+        if faults.are_crashes_given:
+            options += _crash_options(faults.crashes_of(scenario))
     elif faults is not None:
         crashes_per_month = faults.crashes_of(scenario)
         scenario = _with_faults(scenario, faults)
         by_default = choose_faults([scenario])
         if not (by_default and by_default.leads):
-            options += ["--crashes", f"{crashes_per_month:g}/month"]
+            options += _crash_options(crashes_per_month)
     tables = short_tables(scenario, scenario.to_dict())
     strategy = scenario.timeouts.strategy or ""
     if is_code(strategy) and CODE_FILE.fullmatch(name := without_hash(strategy)):
@@ -55,16 +61,28 @@ def winner_file(
     return file_text(tables, comment, path)
 
 
-def _fault_options(faults: Faults) -> list[str]:
-    """Return the options of `run` for the stalls and crashes that were given as options."""
-    options = []
-    if (pauses := faults.pauses) is not None and faults.are_stalls_given:
-        options += ["--stalls", f"{pauses.per_day:.12g}/day"]
-        if pauses.per_day:
-            options += ["--stall-ms", inline(with_absolute_paths(EVENTS, pauses.for_ms, Path()))]
-    if faults.are_crashes_given:
-        options += ["--crashes", f"{faults.crashes_per_month:.12g}/month"]
+def _stall_options(faults: Faults) -> list[str]:
+    """Return the options of `run` for the stalls that were given as options."""
+    if faults.pauses is None or not faults.are_stalls_given:
+        return []
+    options = ["--stalls", f"{faults.pauses.per_day:.12g}/day"]
+    if faults.has_pauses:
+        options += ["--stall-ms", inline(_lengths(faults.pauses))]
     return options
+
+
+def _crash_options(per_month: float) -> list[str]:
+    return ["--crashes", f"{per_month:.12g}/month"]
+
+
+def _lengths(pauses: LeaderPauses) -> object:
+    """Return the lengths as an event states them. Raises InputError if their file is gone."""
+    for_ms = with_absolute_paths(EVENTS, pauses.for_ms, Path())
+    try:
+        parse(for_ms, Origin("stall_ms"), Path())
+    except InputError as error:
+        raise InputError(f"{error}; the saved scenario needs this file, so restore it") from error
+    return for_ms
 
 
 def _with_faults(scenario: Scenario, faults: Faults) -> Scenario:
@@ -73,8 +91,7 @@ def _with_faults(scenario: Scenario, faults: Faults) -> Scenario:
     if (pauses := faults.pauses) is not None:
         events = [table for table, event in event_tables(scenario) if not is_replaceable(event)]
         if pauses.per_day:
-            for_ms = with_absolute_paths(EVENTS, pauses.for_ms, Path())
-            events.append(pause_table(pauses.per_day, for_ms))
+            events.append(pause_table(pauses.per_day, _lengths(pauses)))
         scenario = scenario.replace(event=events)
     if not faults.are_crashes_given:
         return scenario

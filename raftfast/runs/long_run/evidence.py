@@ -25,6 +25,7 @@ class Effort(IntEnum):
     CONFIRMED = 6  # PRECISE and SETTLED together.
     ADDED = 7  # Like CONFIRMED, but from a small sample, because the trials time the failover.
     FAILOVERS = 8  # Like PRECISE, but the rate omits the elections from loss and delays.
+    SEARCH = 9  # Like PRECISE, but with smaller budgets, because the winner is measured again.
 
 
 class FlawReason(StrEnum):

@@ -171,9 +171,7 @@ class ClusterJudge:
 
     @cached_property
     def _network(self) -> NetworkHazards:
-        return NetworkHazards(
-            self._settled_cluster, self._crashes, counts=self._precision.counts_network
-        )
+        return NetworkHazards(self._settled_cluster, self._crashes, self._precision)
 
     @cached_property
     def _trials(self) -> LongTrials:

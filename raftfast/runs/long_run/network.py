@@ -27,7 +27,7 @@ from .gaps import GAP_HEARTBEATS_MAX, GapRate, find_gaps, longest_gap_ms
 from .hazards import LOSS, SPIKES, all_latencies, highest_loss, network_may_depose
 from .plain_run import ElectionTally, PlainRun, not_measured
 from .player import Player
-from .precision import EXACT, Precision
+from .precision import DEFAULT, EXACT, Precision
 from .rate import MonthlyRate
 from .stalls import MONTH_MS, StallRate, distribution_stall_rate, steady
 from .trials import LongTrials
@@ -52,14 +52,17 @@ class NetworkHazards:
         needs_run: Whether the gaps' formula does not apply.
     """
 
-    def __init__(self, cluster: Scenario, crashes_per_month: float, *, counts: bool = True) -> None:
+    def __init__(
+        self, cluster: Scenario, crashes_per_month: float, precision: Precision = DEFAULT
+    ) -> None:
+        self._check_size_max = precision.check_size_max
         self._cluster = cluster
         self._crashes = crashes_per_month
         self.gaps: list[GapRate] = []
         self.needs_run = False
         self._may_mislead = False
         self._has_heavy_loss = False
-        if not (counts and network_may_depose(cluster)):
+        if not (precision.counts_network and network_may_depose(cluster)):
             return
         self._calm = _calm_copy(cluster)
         longest_ms = longest_gap_ms(self._calm, engine_config(self._calm))
@@ -122,7 +125,9 @@ class NetworkHazards:
         """Return the plain run, unless there is none or it is too short to correct the estimate."""
         if not (self.needs_run or self._may_mislead):
             return None
-        months = self._run.affordable_months * (1 if self.needs_run else min(size / EXACT, 1))
+        months = self._run.affordable_months
+        if not self.needs_run:
+            months *= min(size, self._check_size_max) / EXACT
         trials = _UNEVEN_TRIALS if has_uneven_loss(self._cluster) else _TRIALS
         tally = self._run.tally(months, size, trials)
         if tally.is_conclusive:

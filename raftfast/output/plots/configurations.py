@@ -7,15 +7,15 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.type_aliases import Floats
+from raftfast._util.type_aliases import Bools, Floats
 from raftfast._util.wording import number
 from raftfast._util.wrapping import fill
 from raftfast.scenarios.keys.labels import key_label
 from raftfast.statistics.metric import Metric
 from raftfast.sweeps.analysis.decision.cells import is_time
 from raftfast.sweeps.analysis.decision.limits import Limit
+from raftfast.sweeps.analysis.findings import MetricValues
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from raftfast.sweeps.analysis.recommendation import SweepRecommendation
 from .style import (
     COLOURS,
     FAINT,
@@ -61,13 +61,39 @@ class Labels(NamedTuple):
     quantity: Callable[[str], str]
 
 
+class RowVerdicts(NamedTuple):
+    """How the configurations have fared.
+
+    Attributes:
+        qualifies: Whether each configuration qualifies. The others are faded.
+        first: The best-ranked configuration.
+        has_winner: Whether `first` has won, instead of only coming closest.
+        is_checked: Whether its stability was checked.
+    """
+
+    qualifies: Bools
+    first: int
+    has_winner: bool
+    is_checked: bool
+
+    @property
+    def first_adjective(self) -> str:
+        if not self.has_winner:
+            return "closest"
+        return "recommended" if self.is_checked else "best"
+
+
 @style()
 def draw_configurations(
-    recommendation: SweepRecommendation, labels: Labels, caption: Caption
+    metric: MetricValues,
+    limits: Sequence[Limit],
+    verdicts: RowVerdicts,
+    labels: Labels,
+    caption: Caption,
 ) -> Figure:
     """Draw each configuration's values in all conditions, and its worst value per constraint."""
     rows = list(labels.configurations)
-    limits = [] if has_given_axes() else recommendation.limits
+    limits = [] if has_given_axes() else limits
     longest = max(map(len, labels.configurations.values()))
     label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
     width_in = WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1)
@@ -78,28 +104,28 @@ def draw_configurations(
     main.set_ylim(len(rows) - 0.5, -0.5)
     main.set_yticks(range(len(rows)), list(labels.configurations.values()))
     main.set_ylabel(_wrapped(" / ".join(map(key_label, labels.choices)), 16 + 3 * len(rows)))
-    _draw_metric(main, recommendation, labels)
+    _draw_metric(main, metric, verdicts, labels)
     for axes, limit in zip(others, limits, strict=True):
-        _draw_constraint(axes, recommendation, limit, labels)
+        _draw_constraint(axes, limit, verdicts, labels)
 
     for label, row in zip(main.get_yticklabels(), rows, strict=True):
-        label.set_color(INK if recommendation.decision.qualifies[row] else FAINT)
-        if row == recommendation.decision.order[0]:
+        label.set_color(INK if verdicts.qualifies[row] else FAINT)
+        if row == verdicts.first:
             label.set_fontweight("bold")
     for axes in panels:
         axes.grid(False, axis="y")
         axes.tick_params(axis="y", length=0)
-        if recommendation.winner is not None:
-            y = rows.index(recommendation.winner)
+        if verdicts.has_winner:
+            y = rows.index(verdicts.first)
             axes.axhspan(y - 0.5, y + 0.5, color=COLOURS[4], alpha=0.2, lw=0, zorder=0)
     return figure
 
 
-def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels) -> None:
+def _draw_metric(axes: Axes, metric: MetricValues, verdicts: RowVerdicts, labels: Labels) -> None:
     rows = list(labels.configurations)
-    values = metric_factor(recommendation.by) * recommendation.values.estimates.value[rows]
+    values = metric_factor(metric.by) * metric.estimates.value[rows]
     ys = np.arange(len(rows))
-    alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
+    alphas = np.where(verdicts.qualifies[rows], 1.0, _FADED)
     extremes = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
     axes.hlines(ys, *extremes, color=FAINT, lw=0.8, alpha=_FADED)
     count = values.shape[1]
@@ -111,7 +137,7 @@ def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels
     for (name, xs), (colour, marker) in zip(series, _SERIES, strict=False):
         _scatter(axes, xs, ys, alphas, color=colour, marker=marker)
         handles += axes.plot([], [], marker, color=colour, markersize=5, label=name)
-        _explain(axes, xs, labels, f"{name}\n{_axis_label(labels, recommendation.by)}".strip())
+        _explain(axes, xs, labels, f"{name}\n{_axis_label(labels, metric.by)}".strip())
     if count > 1:
         heading = labels.conditions if len(series) == count else f"of {count:,} conditions"
         sizes = [len(name) + 4 for name, _ in series]
@@ -122,19 +148,17 @@ def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels
         fonts: dict[str, Any] = {"fontsize": 8, "title_fontsize": 8}
         axes.legend(handles=handles, title=heading, ncols=columns, **fonts, **place, **spacing)
     _scale(axes, values)
-    axes.set_xlabel(_axis_label(labels, recommendation.by))
-    first = rows.index(recommendation.decision.order[0])
-    worst = values[first, recommendation.worst_condition(rows[first])]
+    axes.set_xlabel(_axis_label(labels, metric.by))
+    first = rows.index(verdicts.first)
+    worst = values[first, metric.worst_condition(rows[first])]
     if np.isfinite(worst):
         look: dict[str, Any] = {"va": "center", "weight": "bold", "fontsize": 8, "in_layout": False}
-        offset = (-7, 0) if recommendation.question.largest else (7, 0)
-        look["ha"] = "right" if recommendation.question.largest else "left"
+        offset = (-7, 0) if metric.largest else (7, 0)
+        look["ha"] = "right" if metric.largest else "left"
         axes.annotate(number(worst), (worst, first), offset, textcoords="offset points", **look)
 
 
-def _draw_constraint(
-    axes: Axes, recommendation: SweepRecommendation, limit: Limit, labels: Labels
-) -> None:
+def _draw_constraint(axes: Axes, limit: Limit, verdicts: RowVerdicts, labels: Labels) -> None:
     rows = list(labels.configurations)
     column = limit.constraint.column
     worst = [limit.worst(row) for row in rows]
@@ -150,22 +174,18 @@ def _draw_constraint(
     bounds = [metric_factor(column) * bound for bound in bounds]
     for bound in bounds:
         axes.axvline(bound, color=_LIMIT_COLOUR, lw=1.2)
-    alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
+    alphas = np.where(verdicts.qualifies[rows], 1.0, _FADED)
     _scatter(axes, value, ys, alphas, color=INK)
     _scale(axes, np.append(value, bounds))
     axes.set_xlim(axes.get_xlim())  # A wide interval must not decide the scale.
     axes.hlines(ys, low, high, color=INK, lw=1, alpha=alphas.tolist())
     _explain(axes, value, labels, _axis_label(labels, column))
-    first = rows.index(recommendation.decision.order[0])
+    first = rows.index(verdicts.first)
     unit = _unit(column)
     title = f"limit: {', '.join(map(number, bounds))}{unit}"
     if np.isfinite(value[first]):
-        noun = "recommended"
-        if recommendation.winner is None:
-            noun = "closest"
-        elif recommendation.unchecked:
-            noun = "best"
-        title += f"\n{noun}: {number(value[first], 2 if value[first] < 0.995 else 3)}{unit}"
+        digits = 2 if value[first] < 0.995 else 3
+        title += f"\n{verdicts.first_adjective}: {number(value[first], digits)}{unit}"
     axes.set_title(title, color=_LIMIT_COLOUR, fontsize=9)
     name = "needless elections a month" if column == NEEDLESS else _axis_label(labels, column)
     axes.set_xlabel(_wrapped(f"worst {name}" if _varies(limit, rows) else name, 22))

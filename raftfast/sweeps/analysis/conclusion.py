@@ -47,6 +47,8 @@ def conclude(result: SweepColumns, search: Search, decision: Decision) -> SweepR
 def _values(known: Knowledge) -> MetricValues:
     readings = known.setup.readings
     return MetricValues(
+        by=known.setup.question.by,
+        largest=known.setup.question.largest,
         states=readings.states,
         estimates=known.hopes.estimates,
         expected=known.hopes.expected(),

@@ -22,6 +22,8 @@ class MetricValues(NamedTuple):
     """The metric by which the configurations are judged.
 
     Attributes:
+        by: The name of the metric.
+        largest: Whether its largest value is the best.
         states: Whether each point has a usable value, or else why it has none.
         estimates: The values, with their intervals. They are nan unless measured.
         expected: The same values, with the trials' estimate wherever a point was not measured.
@@ -30,12 +32,19 @@ class MetricValues(NamedTuple):
         floors_ms: The minimum time in each condition, or 0. Shorter times count as this minimum.
     """
 
+    by: str
+    largest: bool
     states: Ints
     estimates: Estimates
     expected: Floats
     censored: Floats
     is_bound: Bools
     floors_ms: Floats
+
+    def worst_condition(self, row: int) -> int:
+        """Return the condition of a configuration's worst value, or of an unknown value."""
+        values = self.expected[row]
+        return int(values.argmin() if self.largest else values.argmax())
 
     def lacks_long_run(self, row: int) -> bool:
         """Return whether a configuration's needless elections cannot be simulated."""

@@ -43,10 +43,12 @@ def recommend_in_group(
         search = prepare_search(result, question, points)
         found = run_search(result, search, Shown(count, is_explained=False))
         rows = found.decision.order[: found.decision.qualifies.sum()].tolist()
-        worst_points = [int(found.grid.points[row, found.worst_condition(row)]) for row in rows]
+        worst_points = [
+            int(found.grid.points[row, found.values.worst_condition(row)]) for row in rows
+        ]
         cells = {}
         for row, point in zip(rows[:count], worst_points, strict=False):
-            values = found.stalls.values_at(row, found.worst_condition(row))
+            values = found.stalls.values_at(row, found.values.worst_condition(row))
             if not np.isnan(values).any():
                 rates = found.stalls.figures[NEEDLESS]
                 highest = rates.at((row, int(np.nanargmax(rates.value[row]))))

@@ -9,7 +9,7 @@ from raftfast.output.reports.rates import rate_text, rates_instead
 from raftfast.runs.long_run.limit import RARE_RATE
 from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
-from raftfast.sweeps.analysis.findings import StabilityFindings, StallFindings
+from raftfast.sweeps.analysis.findings import MetricValues, StabilityFindings, StallFindings
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
 from raftfast.sweeps.analysis.recommendation import RejectionReason, SweepRecommendation
 from .configuration_names import ConfigurationNames, format_value
@@ -23,10 +23,15 @@ def against_current(names: ConfigurationNames) -> list[str]:
     if winner is None or current is None:
         return []
     name = f"current {names.label(current)}"
-    if recommendation.qualifies(current) and _is_as_good(recommendation, current, winner):
+    regrets = recommendation.regret(current), recommendation.regret(winner)
+    is_as_good = current in recommendation.decision.tied or _is_close(recommendation.by, *regrets)
+    if recommendation.qualifies(current) and is_as_good:
         return [f"Your {name} is as good."]
-    change = _change(recommendation, current, winner)
-    rates = "" if recommendation.by == NEEDLESS else _rates(recommendation, current, winner)
+    values, stalls = recommendation.values, recommendation.stalls
+    change = _change(values, stalls, current, winner)
+    rates = (
+        "" if values.by == NEEDLESS else _rates(stalls, recommendation.stability, current, winner)
+    )
     reason = recommendation.reason(current)
     sentence = f"That is {change} your {name}{rates}" if change else ""
     if reason is None or (sentence and rates and reason == RejectionReason.UNSTABLE):
@@ -35,31 +40,24 @@ def against_current(names: ConfigurationNames) -> list[str]:
     return [f"{sentence}, which {why}." if sentence and not rates else f"Your {name} {why}."]
 
 
-def _is_as_good(recommendation: SweepRecommendation, current: int, winner: int) -> bool:
-    is_close = is_time(recommendation.by) and (
-        1 + recommendation.regret(current) <= (1 + BAND) * (1 + recommendation.regret(winner))
-    )
-    return is_close or current in recommendation.decision.tied
+def _is_close(by: str, regret: float, winner_regret: float) -> bool:
+    return is_time(by) and 1 + regret <= (1 + BAND) * (1 + winner_regret)
 
 
-def _change(recommendation: SweepRecommendation, current: int, winner: int) -> str:
+def _change(values: MetricValues, stalls: StallFindings, current: int, winner: int) -> str:
     """Return the words between "That is" and the current setting, or "" for lack of a figure."""
-    values = recommendation.values.estimates.value
-    old, new = (values[row, recommendation.worst_condition(row)] for row in (current, winner))
-    if math.isnan(old) or _is_rough(recommendation, current) or _is_rough(recommendation, winner):
+    cells = [(row, values.worst_condition(row)) for row in (current, winner)]
+    old, new = (values.estimates.value[cell] for cell in cells)
+    is_rough = is_from_stalls(values.by) and any(stalls.is_rough[cell] for cell in cells)
+    if math.isnan(old) or is_rough:
         return ""
-    if not (is_time(recommendation.by) and old):
-        return f"a change from {format_value(old, recommendation.by)} with"
+    if not (is_time(values.by) and old):
+        return f"a change from {format_value(old, values.by)} with"
     if abs(new - old) <= BAND * old:
         return "about the same as with"
     if new >= 2 * old:
         return f"{times_as(new / old)} long as with"
     return f"{percent(abs(new / old - 1))} {'less' if new < old else 'more'} than with"
-
-
-def _is_rough(recommendation: SweepRecommendation, row: int) -> bool:
-    is_rough = recommendation.stalls.is_rough[row, recommendation.worst_condition(row)]
-    return bool(is_rough) and is_from_stalls(recommendation.by)
 
 
 def _highest_rate(stalls: StallFindings, stability: StabilityFindings, row: int) -> float:
@@ -73,8 +71,7 @@ def _highest_rate(stalls: StallFindings, stability: StabilityFindings, row: int)
     return float(np.fmax.reduce(rates, where=stalls.is_precise[row], initial=math.nan))
 
 
-def _rates(recommendation: SweepRecommendation, current: int, winner: int) -> str:
-    stalls, stability = recommendation.stalls, recommendation.stability
+def _rates(stalls: StallFindings, stability: StabilityFindings, current: int, winner: int) -> str:
     old, new = (_highest_rate(stalls, stability, row) for row in (current, winner))
     if math.isnan(old + new) or max(old, new) < RARE_RATE:
         return ""

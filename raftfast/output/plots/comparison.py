@@ -7,18 +7,16 @@ other keys. `title` is a plot's main finding, and `facts` is its caption.
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from raftfast._util.result_parts import parts_of
 from raftfast._util.wording import counted, number, shorten, shorten_all
 from raftfast.comparisons.metric_rows import NEVER_OBSERVED, Comparison, shown_words
 from raftfast.comparisons.metrics import PAIRWISE_METRICS
 from raftfast.comparisons.pairs import PairwiseResult, by_metric
-from raftfast.comparisons.result import Compared
 from raftfast.comparisons.simulations.averages import averaged_rows
 from raftfast.runs.result import Result
 from raftfast.scenarios.strategies.named_strategies import all_strategies
@@ -107,27 +105,42 @@ def _scaled_difference(row: Comparison, factor: float) -> list[float | None]:
     return [None if amount is None else factor * amount for amount in amounts]
 
 
+class Curves(NamedTuple):
+    """The trials of each side by its name, beginning with the reference, and the time to draw."""
+
+    results: Mapping[str, Result]
+    column: str
+
+
+class Differences(NamedTuple):
+    """The pairs of a comparison, and the rows that the report shows for each of them."""
+
+    pairs: Sequence[PairwiseResult]
+    shown_rows: Sequence[Sequence[Comparison]]
+
+
 @style()
 def draw_effects(
-    compared: Compared,
-    means: Sequence[PairwiseResult],
+    means: Differences,
+    groups: Sequence[PairwiseResult],
+    reference: str,
     title: str,
     facts: str,
     label: Callable[[str], str] = str,
 ) -> Figure:
     """Draw the effects of a key's values relative to the reference, one metric per panel.
 
-    `means` holds the averages over all groups of points. If there are several groups, they are
-    drawn as dots. `label` returns the short name of a value.
+    `means` holds the averages of the pairs in all `groups` of points. If there are several groups,
+    they are drawn as dots. `label` returns the short name of a value.
     """
-    shown = means[:_VALUES_MAX]
+    shown = means.pairs[:_VALUES_MAX]
     rows = by_metric(mean.rows for mean in shown)
-    metrics = list(by_metric(map(compared.shown_rows, shown)))[:_METRICS_MAX]
-    facts += f"; difference from {shorten(label(compared.reference), 40)} with 95 % intervals"
-    has_groups = len(compared.pairs) > len(means)
+    metrics = list(by_metric(means.shown_rows[:_VALUES_MAX]))[:_METRICS_MAX]
+    facts += f"; difference from {shorten(label(reference), 40)} with 95 % intervals"
+    has_groups = len(groups) > len(means.pairs)
     if has_groups:
         facts += "; dots: each group of points"
-    if len(means) > _VALUES_MAX:
+    if len(means.pairs) > _VALUES_MAX:
         facts += f"; only the first {_VALUES_MAX} values"
     panel_rows = math.ceil(len(metrics) / _COLUMNS) or 1
     panel_height_in = 0.75 + 0.3 * len(shown)
@@ -137,7 +150,7 @@ def draw_effects(
         axes.set_visible(False)
     names = shorten_all([label(pair.name) for pair in shown], _LABEL_MAX)
     for axes, metric in zip(panels.flat, metrics, strict=False):
-        dots = _group_differences(compared.pairs, shown, metric) if has_groups else []
+        dots = _group_differences(groups, shown, metric) if has_groups else []
         draw_differences(axes, metric, rows[metric], names, styles=[0] * len(names), dots=dots)
         axes.set_yticks(range(len(shown)), names)
     return figure
@@ -156,12 +169,13 @@ def _group_differences(
 
 
 def draw_in_rows(
-    compared: Compared,
+    curves: Curves,
     estimates: Mapping[str, Mapping[str, Estimate]],
     title: str,
     facts: str,
     *,
     label: Callable[[str], str],
+    references: Sequence[str],
     winners: Sequence[str],
     heading: str,
     is_ranking: bool,
@@ -171,11 +185,9 @@ def draw_in_rows(
     `heading` labels the axis that has the names of the rows. `label` shortens these names.
     `is_ranking` is false if the sides face different conditions.
     """
-    conditions = parts_of(compared).by_condition.values() or [compared]
-    references = [part.reference for part in conditions]
     results: dict[SideRow, Result] = {}
     for name, side_estimates in estimates.items():
-        result = compared[name]
+        result = curves.results[name]
         strategy = result.scenario.strategy
         row = SideRow(
             label(name),
@@ -186,10 +198,10 @@ def draw_in_rows(
             is_winner=name in winners,
         )
         results[row] = result
-    metrics = list(estimates[compared.reference])
+    metrics = list(estimates[references[0]])
 
     def draw_curves(axes: Axes, styles: Mapping[SideRow, Mapping[str, Any]]) -> None:
-        samples = [column_sample(results[row], compared.main_time) for row in styles]
+        samples = [column_sample(results[row], curves.column) for row in styles]
         set_axes(axes, samples, [results[row] for row in styles])
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, shade=0.1, **look)
@@ -217,28 +229,32 @@ def _panel_title(metric: str) -> str:
 
 @style()
 def draw_comparison(
-    compared: Compared, title: str, facts: str, label: Callable[[str], str] = str
+    curves: Curves,
+    differences: Differences,
+    title: str,
+    facts: str,
+    label: Callable[[str], str] = str,
 ) -> Figure:
     """Draw the distribution of times for each scenario, beside the differences in the main metrics.
 
     `label` returns the short name of a scenario.
     """
-    metrics = _panel_metrics(compared)
-    names = shorten_all([label(side.name) for side in compared.sides], _LEGEND_CHARACTERS)
+    metrics = _panel_metrics(differences)
+    names = shorten_all([label(name) for name in curves.results], _LEGEND_CHARACTERS)
     entry_characters = max(map(len, names)) + 8
     legend_columns = max(1, min(4, _LEGEND_CHARACTERS // entry_characters))
     legend_height_in = 0.2 * len(names) / legend_columns
-    panel_height_in = 0.75 + 0.12 * len(compared.pairs)
+    panel_height_in = 0.75 + 0.12 * len(differences.pairs)
     height_in = 1.6 + legend_height_in + max(3.2, len(metrics) * panel_height_in)
     figure = new_figure(title, f"{facts}; with 95 % intervals", height_in)
 
     # The first row of the grid only anchors the legend.
     heights = [0.01] + [1] * max(1, len(metrics))
     grid = new_grid(figure, len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
-    curves = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
-    _draw_distributions(curves, compared, names)
+    main = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
+    _draw_distributions(main, curves, names)
     reference, *others = names
-    rows = by_metric(pair.rows for pair in compared.pairs)
+    rows = by_metric(pair.rows for pair in differences.pairs)
     for grid_row, metric in enumerate(metrics, 1):
         panel = figure.add_subplot(grid[grid_row, 1])
         _draw_panel(panel, metric, rows[metric], others)
@@ -249,7 +265,7 @@ def draw_comparison(
     above = figure.add_subplot(grid[0, :])
     above.axis("off")
     above.legend(
-        *curves.get_legend_handles_labels(),
+        *main.get_legend_handles_labels(),
         loc="lower left",
         ncols=legend_columns,
         fontsize=9,
@@ -259,18 +275,18 @@ def draw_comparison(
     return figure
 
 
-def _panel_metrics(compared: Compared) -> list[str]:
-    shown = by_metric(map(compared.shown_rows, compared.pairs))
+def _panel_metrics(differences: Differences) -> list[str]:
+    shown = by_metric(differences.shown_rows)
     # A pairwise metric, such as a hazard ratio, has no value for a single side.
     metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]
     # Put the noisiest metric last.
     metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
-    return metrics[: min(_PANELS_MAX, _INTERVALS_MAX // len(compared.pairs))]
+    return metrics[: min(_PANELS_MAX, _INTERVALS_MAX // len(differences.pairs))]
 
 
-def _draw_distributions(axes: Axes, compared: Compared, names: Sequence[str]) -> None:
-    results = [side.result for side in compared.sides if side.result is not None]
-    samples = [column_sample(result, compared.main_time) for result in results]
+def _draw_distributions(axes: Axes, curves: Curves, names: Sequence[str]) -> None:
+    results = list(curves.results.values())
+    samples = [column_sample(result, curves.column) for result in results]
     set_axes(axes, samples, results)
     for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
         # The reference curve is thicker, so that it stays visible under an identical curve.

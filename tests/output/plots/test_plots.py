@@ -20,6 +20,7 @@ from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sweep
 from raftfast.output.plots.sweep_columns import value_label
+from raftfast.output.reports.compare.plot_values import curves_of, differences_of
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.bins import Span
 from raftfast.sweeps.results import SweepResult
@@ -113,10 +114,16 @@ def compared(count: int, scenario: dict[str, Any], trials: int = 200) -> package
     return package.compare(*sides, names=names, trials=trials)
 
 
+def plot_values(comparison):
+    return curves_of(comparison), differences_of(comparison, comparison.pairs)
+
+
 @pytest.mark.slow
 def test_a_comparison_has_all_scenarios_and_their_differences() -> None:
     comparison = compared(3, ETCD)
-    figure = draw_comparison(comparison, "Best.", "", lambda name: name.partition(",")[0])
+    figure = draw_comparison(
+        *plot_values(comparison), "Best.", "", lambda name: name.partition(",")[0]
+    )
     curves, *differences, legend = figure.axes
     names = [text.get_text() for text in legend.get_legend().get_texts()]
     assert (
@@ -145,7 +152,7 @@ def test_a_comparison_has_all_scenarios_and_their_differences() -> None:
 def test_the_plot_of_any_comparison_fits_its_figure(
     count: int, scenario: dict[str, Any], trials: int
 ) -> None:
-    assert_fits(draw_comparison(compared(count, scenario, trials), LONG, LONG))
+    assert_fits(draw_comparison(*plot_values(compared(count, scenario, trials)), LONG, LONG))
 
 
 def swept(*lists: str, trials: int = 100, **tables: Any) -> SweepResult:

@@ -14,6 +14,7 @@ lazy from raftfast.output.plots.comparison import draw_in_rows
 lazy from raftfast.output.plots.subtitles import with_subtitle
 lazy from raftfast.output.plots.trade_off import draw_frontier
 from .report import ComparisonReport
+lazy from .plot_values import curves_of
 
 
 def report_on_scenarios(compared: Compared) -> Report:
@@ -106,11 +107,12 @@ class ConditionsReport(Report):
             for side in report.compared.sides
         }
         return draw_in_rows(
-            self.compared,
+            curves_of(self.compared),
             estimates,
             title,
             "repeated crashes" if are_running else f"{self.compared.trials:,} trials each",
             label=labels.__getitem__,
+            references=[report.compared.reference for report in reports.values()],
             winners=[name for ranking in rankings for name in ranking.winners],
             heading="",
             is_ranking=False,

@@ -11,7 +11,7 @@ from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.regret import BAND
 from raftfast.sweeps.analysis.findings import MetricValues, StabilityFindings, StallFindings
 from raftfast.sweeps.analysis.needless_limit import NEEDLESS
-from raftfast.sweeps.analysis.recommendation import RejectionReason, SweepRecommendation
+from raftfast.sweeps.analysis.recommendation import RejectionReason
 from .configuration_names import ConfigurationNames, format_value
 from .rejections import rejection
 

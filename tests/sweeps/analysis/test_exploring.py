@@ -161,3 +161,19 @@ def test_markdown_has_no_empty_last_column(line):
     table = [row for row in stdout(f"{line} -n 200 --format md").splitlines() if row[:1] == "|"]
     header, _, *rows = table
     assert any(row.split("|")[-2].strip() for row in (header, *rows))
+
+
+@compiled
+@slow
+@pytest.mark.parametrize(
+    "swept",
+    [
+        "election.low=150,200",
+        "election.high=300,400",
+        "election.ratio=2,3",
+        "election.low=150,200 -L election.width=150,300",
+    ],
+)
+def test_the_parts_of_a_stated_range_have_a_current_setting(swept):
+    rows = [line.split() for line in stdout(f"sweep paper -L {swept} -n 500").splitlines()]
+    assert [row[row.index("now") + 1] for row in rows if "now" in row] == ["150..300"]

@@ -7,6 +7,7 @@ import numpy as np
 
 from raftfast._util.type_aliases import Bools, Ints
 from raftfast.errors import InputError
+from raftfast.scenarios.keys.range_parts import PART_KEYS
 from raftfast.scenarios.scenario import Scenario
 from raftfast.scenarios.schema import STRATEGY
 from raftfast.scenarios.systems.settings import is_setting, whole_key
@@ -49,6 +50,8 @@ def _is_kept(spec: Spec, points: Ints, key: str, current: Any) -> Bools:
 
 def _is_stated(scenario: Scenario, key: str) -> bool:
     whole = whole_key(key)
+    if whole in PART_KEYS:  # A stated range states all its parts.
+        whole, _ = PART_KEYS[whole]
     return is_setting(whole) or any(name.startswith(whole) for name in scenario.stated_keys)
 
 

@@ -111,6 +111,7 @@ def test_the_frontier_marks_the_winner_the_current_setting_and_the_limit(step):
     assert [row[2:4] for row in rows if "now" in row] == [["1000", "100"]]
     for row in rows:
         assert (row[0] == "x") == (float(row[-2].lstrip("~")) > 1)
+        assert row[-3].lstrip("~").isdigit()
 
     with raftfast.SweepResult.open("s.db") as points:
         axes = points.plot(frontier="needless_per_month")

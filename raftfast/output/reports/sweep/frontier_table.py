@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 
 from raftfast._util.wording import ROUGH_MARK, joined
 from raftfast.output.reports.document import CodeText, Item, Table
-from raftfast.sweeps.analysis.decision.cells import is_from_stalls
+from raftfast.sweeps.analysis.decision.cells import is_from_stalls, is_time
 from raftfast.sweeps.analysis.decision.configurations import is_condition
 from raftfast.sweeps.analysis.landmarks import Landmarks
 from raftfast.sweeps.analysis.ranking import BestPoints, PointRow
@@ -14,6 +14,7 @@ from .point_cells import column_cells, heading
 from .point_tables import common_values, heading_and_notes, with_bounds
 
 _KEYS_BESIDE_POINT = 2  # Beside more keys, the number of the point could split the table.
+_WHOLE_MS = 100
 _LUCKY = "A frontier favours lucky samples, whereas the recommendation rests on precise figures."
 
 
@@ -62,7 +63,10 @@ def _configuration_keys(ranking: BestPoints, common: Collection[str]) -> list[st
 
 
 def _figures(column: str, rows: Sequence[PointRow]) -> list[str]:
-    cells = with_bounds(column, column_cells([row[column] for row in rows], column), rows)
+    values = [row[column] for row in rows]
+    if is_from_stalls(column) and is_time(column):  # Their intervals make decimals meaningless.
+        values = [value if value is None or value < _WHOLE_MS else round(value) for value in values]
+    cells = with_bounds(column, column_cells(values, column), rows)
     if not is_from_stalls(column):
         return cells
     return [

@@ -2,7 +2,9 @@
 
 The groups are independent, so that time is the maximum of several single failovers. Without
 memory, these are the elections of new clusters. With memory, they are the crashes of running
-clusters, which take far longer to simulate.
+clusters, which take far longer to simulate. A precise sample has about 400,000 of these, which
+stand for 400 crashes of a server that led 1,000 groups. It is smaller with frequent stalls or a
+strategy in Python.
 """
 
 import numpy as np

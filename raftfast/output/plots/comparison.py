@@ -112,7 +112,7 @@ class Curves(NamedTuple):
     column: str
 
 
-class Differences(NamedTuple):
+class ShownPairs(NamedTuple):
     """The pairs of a comparison, and the rows that the report shows for each of them."""
 
     pairs: Sequence[PairwiseResult]
@@ -121,7 +121,7 @@ class Differences(NamedTuple):
 
 @style()
 def draw_effects(
-    means: Differences,
+    means: ShownPairs,
     groups: Sequence[PairwiseResult],
     reference: str,
     title: str,
@@ -230,7 +230,7 @@ def _panel_title(metric: str) -> str:
 @style()
 def draw_comparison(
     curves: Curves,
-    differences: Differences,
+    differences: ShownPairs,
     title: str,
     facts: str,
     label: Callable[[str], str] = str,
@@ -275,7 +275,7 @@ def draw_comparison(
     return figure
 
 
-def _panel_metrics(differences: Differences) -> list[str]:
+def _panel_metrics(differences: ShownPairs) -> list[str]:
     shown = by_metric(differences.shown_rows)
     # A pairwise metric, such as a hazard ratio, has no value for a single side.
     metrics = [metric for metric in shown if metric not in PAIRWISE_METRICS]

@@ -20,7 +20,7 @@ from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sweep
 from raftfast.output.plots.sweep_columns import value_label
-from raftfast.output.reports.compare.plot_values import curves_of, differences_of
+from raftfast.output.reports.compare.plot_values import curves_of, shown_pairs
 from raftfast.scenarios.keys.short_keys import short_name
 from raftfast.sweeps.analysis.bins import Span
 from raftfast.sweeps.results import SweepResult
@@ -115,7 +115,7 @@ def compared(count: int, scenario: dict[str, Any], trials: int = 200) -> package
 
 
 def plot_values(comparison):
-    return curves_of(comparison), differences_of(comparison, comparison.pairs)
+    return curves_of(comparison), shown_pairs(comparison, comparison.pairs)
 
 
 @pytest.mark.slow

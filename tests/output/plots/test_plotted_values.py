@@ -17,7 +17,7 @@ from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_caption import Caption
 from raftfast.output.plots.sweep_columns import PlottedColumn
-from raftfast.output.reports.compare.plot_values import differences_of
+from raftfast.output.reports.compare.plot_values import shown_pairs
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.ranking import BestPoints, Group
 from raftfast.sweeps.specs.axes import Axis
@@ -36,7 +36,7 @@ def labels(axes):
 def test_differences_of_rates_are_in_percentage_points():
     report = points(*(row("rate.censored", 0.2, 0.2 + x, (x - 0.01, x + 0.02)) for x in (0.1, 0.3)))
     compared = report.compared
-    means = differences_of(compared, compared.pairs[:1])
+    means = shown_pairs(compared, compared.pairs[:1])
     axes = comparison.draw_effects(means, compared.pairs, compared.reference, "", "").axes[0]
     assert lines(axes)[1:] == [[[9, 0], [12, 0]], [[10, 0]]]
     assert axes.collections[0].get_offsets()[:, 0].tolist() == pytest.approx([10, 30])

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from raftfast.comparisons.pairs import PairwiseResult
 from raftfast.comparisons.result import Compared
-from raftfast.output.plots.comparison import Curves, Differences
+from raftfast.output.plots.comparison import Curves, ShownPairs
 
 
 def curves_of(compared: Compared) -> Curves:
@@ -12,5 +12,5 @@ def curves_of(compared: Compared) -> Curves:
     return Curves(results, compared.main_time)
 
 
-def differences_of(compared: Compared, pairs: Sequence[PairwiseResult]) -> Differences:
-    return Differences(pairs, [compared.shown_rows(pair) for pair in pairs])
+def shown_pairs(compared: Compared, pairs: Sequence[PairwiseResult]) -> ShownPairs:
+    return ShownPairs(pairs, [compared.shown_rows(pair) for pair in pairs])
